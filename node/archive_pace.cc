@@ -9,6 +9,8 @@ namespace {
 
 // After the last record: whoever appends one after the other is not gone in between.
 constexpr io::Duration kQuietAfter = io::milliseconds(100);
+// Of time in which nobody asked, as when a segment is sealed there: without it the rate would only hold between such pauses.
+constexpr io::Duration kMadeGoodMax = io::milliseconds(100);
 constexpr std::uint64_t kPaceMax = std::uint64_t{1} << 40;  // bytes a second
 constexpr io::Duration kMomentMax = io::seconds(10);
 
@@ -37,9 +39,9 @@ void ArchivePace::look(io::Instant now, Lsn last) {
 
 ArchivePace::Turn ArchivePace::turn(io::Instant now) {
   if (!is_busy(now)) return {now};
-  const Turn turn{std::max(now, next_turn_), usual_};
-  next_turn_ = turn.at + span_of(turn.bytes);
-  return turn;
+  const io::Instant due = std::max(now - kMadeGoodMax, next_turn_);
+  next_turn_ = due + span_of(usual_);
+  return {std::max(now, due), usual_};
 }
 
 void ArchivePace::brought(const Turn& turn, std::uint64_t bytes) {

@@ -57,6 +57,24 @@ TEST(ArchivePace, TheRateIsOfWhatIsBrought) {
   EXPECT_LE(all, 102u << 20);
 }
 
+// Could the rate hold only between the pauses in which whoever asks seals a segment? Or a long pause be made good at once, at the
+// cost of those who append?
+TEST(ArchivePace, ShortPausesAreMadeGoodAndLongOnesAreNot) {
+  const auto at_once_after = [](io::Duration pause) {
+    ArchivePace pace(kOptions, kMoment);
+    Lsn last;
+    const io::Instant begin{5'000'000'000};
+    const io::Instant end = begin + pause;
+    for (io::Instant now = begin; now <= end; now = now + io::milliseconds(1)) pace.look(now, ++last);
+    int answers = 0;
+    while (pace.turn(end).at == end) ++answers;
+    return answers;
+  };
+  EXPECT_EQ(at_once_after(io::Duration{0}), 1);
+  EXPECT_EQ(at_once_after(kMoment), 2);
+  EXPECT_EQ(at_once_after(io::seconds(10)), 3);
+}
+
 // Could a node be held back although nobody appends?
 TEST(ArchivePace, NothingElseToDoMeansAtOnce) {
   ArchivePace pace(kOptions, kMoment);
