@@ -76,6 +76,7 @@ class Admission {
   std::uint64_t bytes() const { return bytes_; }
   std::uint32_t calls() const { return calls_; }
   std::size_t sessions() const { return sessions_.size(); }
+  bool has(const SessionId& session) const { return sessions_.contains(session); }
   // What bytes() may reach now, and ever; one call into an empty queue may exceed it.
   std::uint64_t limit() const;
   std::uint64_t limit_max() const { return options_.bytes_max; }

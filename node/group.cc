@@ -146,7 +146,7 @@ void Group::handle(raft::SetTimer& effect, Context& context) {
     if (REEL_BUGGIFY(options_.rare, "group.heartbeat_late", at)) delay = delay * 2;
   }
   if (effect.timer == raft::Timer::notice) {
-    delay = options_.commit_notice;
+    delay = notice_delay();
     if (REEL_BUGGIFY(options_.rare, "group.notice_late", at)) delay = delay * 20;
   }
   if (effect.timer == raft::Timer::election) {
@@ -157,6 +157,14 @@ void Group::handle(raft::SetTimer& effect, Context& context) {
     if (REEL_BUGGIFY(options_.rare, "group.election_timer_long", at)) delay = delay * 2;
   }
   deadlines_[slot(effect.timer)] = context.now.monotonic + delay;
+}
+
+// Entries that follow each other tell what was committed. A notice between two of them would cost every node as much as a small
+// entry, so where they come soon the next one is awaited.
+io::Duration Group::notice_delay() const {
+  constexpr std::int64_t kSoon = 4;
+  const bool soon = entry_interval_ <= options_.commit_notice * kSoon;
+  return soon ? options_.commit_notice + entry_interval_ : options_.commit_notice;
 }
 
 void Group::handle(raft::StopTimer& effect, Context&) { deadlines_[slot(effect.timer)] = io::kNever; }
@@ -194,6 +202,9 @@ void Group::handle(raft::SaveHardState& effect, Context& context) {
 
 void Group::handle(raft::Committed& effect, Context& context) {
   note(NoteCommitted{id_, effect.index}, context);
+  // What the notice was to tell is told: it is about this commit now.
+  io::Instant& notice = deadlines_[slot(raft::Timer::notice)];
+  if (notice != io::kNever) notice = context.now.monotonic + notice_delay();
   if (core_.durable_index() < effect.index) {
     note(
         NoteMark{core_.role() == Role::leader ? "group.leader_disk_is_last" : "group.commit_before_own_disk"},
@@ -462,7 +473,7 @@ io::Instant Group::deadline() const {
   const io::Instant members = coordinator_ ? coordinator_->deadline() : io::kNever;
   const io::Instant ask = catch_up_ && catch_up_->question() ? ask_at_ : io::kNever;
   const bool proposes_later = !queue_.empty() || (coordinator_ && coordinator_->has_commands());
-  const io::Instant quorum = proposes_later ? std::min(quorum_until_, gather_until_) : io::kNever;
+  const io::Instant quorum = proposes_later ? std::min(quorum_until_, gathering_.until()) : io::kNever;
   const io::Instant ask_mending = mender_ && mender_->question() ? mend_ask_at_ : io::kNever;
   return std::min({feed_deadline_, answers_at_, members, pause_.end(), quorum, fetch_at_, compact_at_, ask,
                    mend_at_, ask_mending, asks_at_, *std::min_element(deadlines_.begin(), deadlines_.end())});
@@ -476,7 +487,7 @@ bool Group::rests() const {
   const bool writes = !appends_.empty() || !saves_.empty() || !repairs_.empty() || !held_.empty();
   const bool reads = !reads_.empty() || !waiting_sends_.empty() || !asks_.empty() || !lookups_.empty();
   const bool serves = !queue_.empty() || !waiters_.empty() || !restoring_.empty() || !reads_ready_.empty();
-  const bool waits_for_more = was_writing_ || quorum_until_ != io::kNever || gather_until_ != io::kNever;
+  const bool waits_for_more = was_writing_ || quorum_until_ != io::kNever || gathering_.until() != io::kNever;
   const bool saves = !compactor_->idle() || compacts_later_ || saves_anew_ || saves_now_ || packs_early_ ||
                      trims_to_ > Index() || front_ || catch_up_ || installing_ || mender_;
   return log_rests && !writes && !reads && !serves && !waits_for_more && !saves && !inherits_ &&

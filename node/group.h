@@ -46,6 +46,7 @@
 #include "node/compactor.h"
 #include "node/disk_patience.h"
 #include "node/effects.h"
+#include "node/gathering.h"
 #include "node/journal/journal.h"
 #include "node/journal/tables.h"
 #include "node/knob.h"
@@ -357,6 +358,7 @@ class Group {
   bool is_writing() const { return core_.durable_index() < core_.last_index(); }
   bool is_worth_waiting() const;
   bool is_gathering() const;
+  io::Duration notice_delay() const;
   void take_over(const Context& context);
   void watch_disk(const Context& context);
   bool propose(Context& context);
@@ -448,7 +450,6 @@ class Group {
   void give_up_damaged_snapshots(Context& context);
   void repair_from_history(Index last, Context& context);
   std::uint64_t next_time(const Context& context) const;
-  void gather(std::size_t answered, const Context& context);
   bool answer_archive(const Ask& ask, Context& context);
   bool add_snapshot(ArchiveReply& reply, Context& context);
   bool add_history(ArchiveReply& reply, Context& context);
@@ -512,11 +513,10 @@ class Group {
   bool was_writing_ = false;
   // What the disk has may be committed soon. kNever: nobody waits for that.
   io::Instant quorum_until_ = io::kNever;
-  io::Instant proposed_at_{};              // the last entry was
-  io::Instant gather_until_ = io::kNever;  // whoever was just answered may ask again
-  io::Instant gather_end_ = io::kNever;    // and as long as some do, until then
-  std::size_t gather_calls_ = 0;           // are in the queue when all of them have
-  Admission admission_;                    // of what stands in the queue
+  io::Instant proposed_at_{};      // the last entry was
+  io::Duration entry_interval_{};  // between it and the one before it
+  Gathering gathering_;
+  Admission admission_;  // of what stands in the queue
   log::SessionOverlay overlay_;
   log::LockOverlay lock_overlay_;
   bool inherits_ = false;        // leads since a moment ago: next_id_ and last_time_ are not taken over yet

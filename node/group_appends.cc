@@ -21,12 +21,6 @@ constexpr std::uint64_t kPipelinedBytesMin = 64u << 10;
 // A quorum in the same data centre has an entry so long after this disk has it, on a machine that is busy.
 constexpr io::Duration kQuorumSoon = io::milliseconds(3);
 
-// Whoever was answered is waited for: half as long as the entry took, as long again as more of them come, and no longer than
-// this.
-constexpr std::int64_t kGatherPart = 2;
-constexpr io::Duration kGatherMax = io::milliseconds(2);
-constexpr io::Duration kGatherPause = io::microseconds(300);
-
 // What stands in the queue, which may be small itself.
 bool is_little(const Admission& queued) {
   return queued.bytes() < std::min(kPipelinedBytesMin, queued.limit() / 4);
@@ -64,18 +58,8 @@ bool Group::is_worth_waiting() const {
   return is_little(admission_);
 }
 
-// Clients that wait for each answer would form two halves, of which one is always under way: each entry would be half as large as
-// it could be, and each call wait for two. So whoever was answered has a moment to ask again.
-bool Group::is_gathering() const {
-  return gather_until_ != io::kNever && queue_.size() < gather_calls_ && is_little(admission_);
-}
-
-void Group::gather(std::size_t answered, const Context& context) {
-  const io::Duration took = context.now.monotonic - proposed_at_;
-  gather_calls_ = queue_.size() + answered;
-  gather_until_ = context.now.monotonic + std::min(kGatherMax, took / kGatherPart);
-  gather_end_ = context.now.monotonic + std::min(kGatherMax, took);
-}
+// Whoever was answered may ask again at once (gathering.h).
+bool Group::is_gathering() const { return gathering_.waits(queue_.size()) && is_little(admission_); }
 
 // At the first moment in which this leader may propose: everything inherited is applied, nothing is in flight.
 void Group::take_over(const Context& context) {
@@ -137,9 +121,8 @@ void Group::enqueue(QueuedCall queued, Context& context) {
     if (admission_.short_of_memory()) note(NoteMark{"group.no_memory_for_an_append"}, context);
     return refuse_overloaded(queued.call, *retry_after, context);
   }
+  gathering_.on_call(append.session, context.now.monotonic);
   queue_.push_back(std::move(queued));
-  if (gather_until_ != io::kNever)
-    gather_until_ = std::min(gather_end_, std::max(gather_until_, context.now.monotonic + kGatherPause));
 }
 
 // What can be said of a call as a whole, before its sequences are looked at; true if it was refused.
@@ -283,7 +266,7 @@ void Group::add(const Section& section, Proposal& proposal) {
 }
 
 void Group::watch_disk(const Context& context) {
-  if (gather_until_ <= context.now.monotonic) gather_until_ = io::kNever;
+  gathering_.look(context.now.monotonic);
   if (is_writing()) {
     was_writing_ = true;
     quorum_until_ = io::kNever;
@@ -348,6 +331,7 @@ bool Group::propose_commands(Context& context) {
 void Group::propose_entry(EntryKind kind, journal::Body body, Context& context) {
   proposing_ = std::move(body);
   proposed_.reset();
+  entry_interval_ = context.now.monotonic - proposed_at_;
   proposed_at_ = context.now.monotonic;
   const Bytes payload = proposing_.payload();
   run(raft::Propose{kind, static_cast<std::uint32_t>(payload.size()), io::checksum(payload.span()), payload},
@@ -420,6 +404,7 @@ std::optional<ClientReply> Group::answer_of(const Waiter& waiter) const {
 
 void Group::answer_waiters(Context& context) {
   const std::size_t before = waiters_.size();
+  std::vector<SessionId> idle;
   while (!waiters_.empty() && waiters_.begin()->first <= state_.applied()) {
     const Waiter& waiter = waiters_.begin()->second;
     if (auto answer = answer_of(waiter)) {
@@ -427,9 +412,13 @@ void Group::answer_waiters(Context& context) {
     } else {
       refuse(waiter.call, ErrorCode::expired, context, state_.session_index().value);
     }
+    if (!overlay_.has(waiter.session) && !admission_.has(waiter.session)) idle.push_back(waiter.session);
     waiters_.erase(waiters_.begin());
   }
-  if (waiters_.size() < before) gather(before - waiters_.size(), context);
+  if (const std::size_t answered = before - waiters_.size(); answered > 0) {
+    const io::Instant now = context.now.monotonic;
+    gathering_.begin(now, now - proposed_at_, queue_.size(), answered, std::move(idle));
+  }
   answer_restored(context);
   if (!coordinator_) return;
   cluster::Answers answers;
