@@ -91,6 +91,12 @@ std::expected<void, std::string_view> Compactor::take(const Entry& entry, DiskQu
   return {};
 }
 
+void Compactor::give_up(DiskQueue& out) {
+  REEL_ASSERT(wants_entry());
+  phase_ = segment_ ? Phase::giving_up : Phase::idle;
+  if (segment_) segment_->give_up("one of its entries is not to be had", out);
+}
+
 std::expected<void, std::string_view> Compactor::apply(const Entry& entry) {
   if (auto applied = state_.apply(entry.identity, entry.payload.span()); !applied) return applied;
   state_.log.forget_before(entry.identity.index + 1);  // nobody asks this one where a transaction lies

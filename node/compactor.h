@@ -68,6 +68,8 @@ class Compactor {
   bool wants_entry() const;
   // An error is of an entry that cannot be applied.
   std::expected<void, std::string_view> take(const Entry& entry, DiskQueue& out);
+  // The entry that it wants is not to be had. It is idle at once, or after a failure.
+  void give_up(DiskQueue& out);
   // Saves the next piece of the state; false: nothing to do, or the disk is behind.
   bool save(DiskQueue& out);
   // False if the result is not one of its own.
@@ -84,7 +86,7 @@ class Compactor {
   void skip_to(const segments::Position& written);
 
  private:
-  enum class Phase : std::uint8_t { idle, taking, sealing, saving, sealing_snapshot };
+  enum class Phase : std::uint8_t { idle, taking, sealing, saving, sealing_snapshot, giving_up };
   std::expected<void, std::string_view> apply(const Entry& entry);
   void end_segment(DiskQueue& out);
   void begin_snapshot(DiskQueue& out);

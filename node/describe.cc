@@ -203,6 +203,10 @@ struct Answer {
 void describe_log(const raft::Core& core, std::size_t lines_max, std::string& out) {
   const std::span<const EntryIdentity> log = core.log();
   const std::size_t from = log.size() > lines_max ? log.size() - lines_max : 0;
+  if (!core.faults().empty()) {
+    out += "  damaged: " + number(core.faults().size()) + " bodies, from entry " +
+           number(core.faults().front().index.value) + " on\n";
+  }
   out += "  log " + number(core.first_index().value) + ".." + number(core.last_index().value) + ", durable " +
          number(core.durable_index().value) + ", committed " + number(core.commit().value) +
          (core.commits_paused() ? ", which is paused" : "") + "\n";

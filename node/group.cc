@@ -285,10 +285,20 @@ void Group::mind_disk(Context& context) {
 
 // A leader whose disk is full refuses its clients, while others might not.
 void Group::mind_space(Context& context) {
-  if (core_.role() != Role::leader || !context.lacks_space || core_.transfer_target() != NodeId()) return;
+  if (context.lacks_space) make_room("group.leaves_a_full_disk", context);
+}
+
+// A damaged entry that the others may have dropped is left behind with a snapshot, and only followers are offered one.
+void Group::mind_damage(Context& context) {
+  if (!core_.faults().empty() && leads() && is_before_low_water(core_.faults().front().index, context))
+    make_room("group.leaves_for_a_snapshot", context);
+}
+
+void Group::make_room(const char* mark, Context& context) {
+  if (core_.role() != Role::leader || core_.transfer_target() != NodeId()) return;
   const std::vector<NodeId> able = able_to_lead();
   if (able.empty()) return;
-  note(NoteMark{"group.leaves_a_full_disk"}, context);
+  note(NoteMark{mark}, context);
   transfer(able.front(), context);
 }
 
@@ -445,6 +455,7 @@ bool Group::pump(Context& context) {
   any |= collect_durability(context);
   mind_disk(context);
   mind_space(context);
+  mind_damage(context);
   if (!held_.empty()) any |= release_held(context);
   if (reader_ && compact_at_ <= context.now.monotonic) any |= load_state(context);
   const bool advanced = apply(context);

@@ -346,6 +346,8 @@ class Group {
   bool end_pause(Context& context);
   void mind_disk(Context& context);
   void mind_space(Context& context);
+  void mind_damage(Context& context);
+  void make_room(const char* mark, Context& context);
   bool collect_durability(Context& context);
   bool release_held(Context& context);
   bool may_leave(const raft::Outgoing& message) const;
@@ -433,11 +435,13 @@ class Group {
   std::optional<Index> next_trim(const Context& context) const;
   std::uint64_t save_front(const segments::Summary& snapshot, Context& context);
   void advance_front(Context& context);
+  void forget_to(Index last, Context& context);
   void catch_up(Context& context);
   void begin_catch_up(Index wanted, NodeId from, Context& context);
   void replace_state(Context& context);
   void take_archive(const ArchiveReply& reply, Context& context);
   void install(Context& context);
+  void restore_log(const segments::Summary& snapshot, Context& context);
   void end_catch_up(const Context& context);
   void on_ask(NodeId from, const PeerBody& body, Context& context);
   bool answer_ask(const Ask& ask, Context& context);
@@ -448,7 +452,8 @@ class Group {
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;
   void give_up_damaged_snapshots(Context& context);
-  void repair_from_history(Index last, Context& context);
+  bool repair_from_history(Index last, Context& context);
+  bool is_before_low_water(Index entry, const Context& context) const;
   std::uint64_t next_time(const Context& context) const;
   bool answer_archive(const Ask& ask, Context& context);
   bool add_snapshot(ArchiveReply& reply, Context& context);

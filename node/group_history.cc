@@ -65,9 +65,11 @@ bool Group::load_state(Context& context) {
 
 void Group::take_state(PartitionState live, PartitionState trailing, const segments::Summary& snapshot,
                        Context& context) {
-  state_ = std::move(live.log);
-  machine_ = std::move(live.machine);
-  if (coordinator_) coordinator_->install(std::move(*live.cluster));
+  if (live.log.applied() > state_.applied()) {  // else only the trailing one was wanted (install)
+    state_ = std::move(live.log);
+    machine_ = std::move(live.machine);
+    if (coordinator_) coordinator_->install(std::move(*live.cluster));
+  }
   auto configuration = decode_configuration_at(snapshot.configuration);
   REEL_ASSERT(
       configuration.has_value());  // checked when it was brought, and by its checksum when it was read
@@ -78,6 +80,8 @@ void Group::take_state(PartitionState live, PartitionState trailing, const segme
       context.stamp, id_, options_.compactor,
       Compactor::Start{std::move(trailing), std::move(*configuration), written, snapshot.raw_bytes});
   uncompacted_bytes_ = 0;
+  for (Index i = snapshot.end.entry.index + 1; i <= state_.applied(); ++i)
+    uncompacted_bytes_ += core_.at(i)->size;
   compact_at_ = context.now.monotonic;
   if (!replayed_) {
     note(NoteRestored{id_, snapshot.end.entry, snapshot.end.next_id, snapshot.digest}, context);
@@ -253,6 +257,10 @@ void Group::advance_front(Context& context) {
   if (context.manifest.saved() < front_->saved) return;
   const Index last = front_->last.index;
   front_.reset();
+  forget_to(last, context);
+}
+
+void Group::forget_to(Index last, Context& context) {
   run(raft::Compact{last}, context);
   context.journal.forget(id_, last + 1);
   state_.forget_before(last + 1);
@@ -293,20 +301,38 @@ bool Group::on_archive(const io::DiskResult& result, Context& context) {
 // ---- from other nodes
 
 void Group::handle(raft::SnapshotNeeded& effect, Context& context) {
-  if (effect.last.index <= state_.applied()) return repair_from_history(effect.last.index, context);
+  if (effect.last.index <= state_.applied() && repair_from_history(effect.last.index, context)) return;
   if (catch_up_) catch_up_->want(effect.last.index);
-  if (is_loading() || !compactor_->idle()) return;  // it is said again
-  begin_catch_up(effect.last.index, effect.from, context);
+  if (is_loading()) return;  // it is said again
+  if (compactor_->wants_entry() && core_.fault_at(compactor_->next()) != nullptr) {
+    note(NoteMark{"group.compaction_given_up"}, context);
+    compactor_->give_up(context.out.disk);
+  }
+  if (compactor_->idle()) begin_catch_up(effect.last.index, effect.from, context);
 }
 
-// A body is missing, no state; and nobody else has it any more. It may lie in a segment here.
-void Group::repair_from_history(Index last, Context& context) {
+// Bodies are missing, no state, and they have left the others' logs. They may lie in a segment here, or come from one there.
+// False: one may never, since the cluster has dropped it; the trailing state gets past it only by a snapshot.
+bool Group::repair_from_history(Index last, Context& context) {
   FetchReply found;
+  bool dropped = false;
   for (const raft::Fault& fault : core_.faults()) {
     if (fault.index > last) break;
-    if (auto entry = entry_in_history(fault.index, context)) found.entries.push_back(std::move(*entry));
+    if (auto entry = entry_in_history(fault.index, context)) {
+      found.entries.push_back(std::move(*entry));
+    } else if (entry.error() != segments::Lack::pending) {
+      dropped = dropped || is_before_low_water(fault.index, context);
+    }
   }
   if (!found.entries.empty()) take_bodies(found, context);
+  return !dropped;
+}
+
+// Also of a mark that never rose: segments without transactions go as soon as anything does.
+bool Group::is_before_low_water(Index entry, const Context& context) const {
+  const TxnId mark = context.cluster == nullptr ? TxnId() : context.cluster->low_water(id_);
+  if (mark < state_.first_id()) return false;
+  return mark >= state_.next_id() || entry < state_.entry_of(mark);
 }
 
 // Nothing happens while others are at work on the files.
@@ -325,7 +351,9 @@ void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
       catch_up_->resume(*draft, context.out.disk);
     context.archive.remove_drafts(id_, wanted, context.out.disk);
   }
-  if (catch_ups_failed_ >= kCatchUpsWithHistory) catch_up_->leave_history_out();
+  // Whoever serves can wait: its log may have the last copy of what others cannot bring.
+  const bool serves = compactor_ && wanted <= state_.applied();
+  if (!serves && catch_ups_failed_ >= kCatchUpsWithHistory) catch_up_->leave_history_out();
   catch_up_from_ = from;
   ask_at_ = context.now.monotonic;
 }
@@ -381,20 +409,33 @@ void Group::take_archive(const ArchiveReply& reply, Context& context) {
 }
 
 // All of it is durable: first the manifest says where the log begins, then the journal, then the core goes on from there, and
-// the state is read from what was brought.
+// the state is read from what was brought. A serving state that has come further stays.
 void Group::install(Context& context) {
   const segments::Summary snapshot = catch_up_->snapshot();
   const EntryId last = snapshot.end.entry;
-  if (last.index <= state_.applied()) {  // the log was faster
-    end_catch_up(context);
-    return;
-  }
+  const bool applied = last.index <= state_.applied();
+  const bool needed = !applied || installing_ || !compactor_ || core_.is_damaged_up_to(last.index);
+  if (!needed) return end_catch_up(context);  // the log was faster
+  if (applied && core_.durable_index() < last.index) return;
   if (catch_up_->history_is_gone() && !installing_) note(NoteMark{"group.history_is_gone"}, context);
   if (!installing_) installing_ = save_front(snapshot, context);
   if (context.manifest.saved() < *installing_) return;
   end_catch_up(context);
   catch_ups_failed_ = 0;
   front_.reset();
+  if (applied) {
+    note(NoteMark{"group.snapshot_for_the_trailing_state"}, context);
+    forget_to(last.index, context);
+  } else {
+    restore_log(snapshot, context);
+  }
+  compactor_.reset();
+  reader_.emplace(std::vector{snapshot}, state_kind());
+  compact_at_ = context.now.monotonic;
+}
+
+void Group::restore_log(const segments::Summary& snapshot, Context& context) {
+  const EntryId last = snapshot.end.entry;
   const bool held = last.index >= core_.base().index && last.index <= core_.last_index() &&
                     core_.term_at(last.index) == last.term;
   note(NoteMark{held ? "group.snapshot_is_of_the_log" : "group.snapshot_replaces_the_log"}, context);
@@ -407,9 +448,6 @@ void Group::install(Context& context) {
   }
   note(NoteRestored{id_, last, snapshot.end.next_id, snapshot.digest}, context);
   run(raft::Restored{last, *decode_configuration_at(snapshot.configuration)}, context);
-  compactor_.reset();
-  reader_.emplace(std::vector{snapshot}, state_kind());
-  compact_at_ = context.now.monotonic;
 }
 
 void Group::end_catch_up(const Context& context) {

@@ -16,6 +16,60 @@ std::string noise(std::uint64_t seed) {
   return text;
 }
 
+// The node has applied transactions that it had no room to pack, and the others have dropped them; then one of them rots there.
+void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t node) {
+  commit(client, "first");
+  cluster.fill_disk(node);
+  for (std::uint64_t i = 1; i < 120; ++i) commit(client, noise(i));
+  ASSERT_TRUE(client.drop_before(60));
+  wait_for(client, [&] { return cluster.seen("node.drops_history") >= 2; });
+  ASSERT_EQ(cluster.log_begins(node), 1u);
+  ASSERT_GT(cluster.rot(node, noise(5).substr(100, 20)), 0u);
+  cluster.fill_disk(node, false);
+}
+
+// Nobody could bring the body, and nothing behind it ever left the journal.
+TEST(Scenarios, WhatRotsHereAndIsDroppedElsewhereIsLeftBehind) {
+  for (const bool leads : {false, true}) {
+    for_seeds([leads](std::uint64_t seed) {
+      Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 4096});
+      expect_run(cluster, [&](Client& client) {
+        const std::uint32_t leader = next_leader(cluster, client);
+        const std::uint32_t node = leads ? leader : cluster.follower(1);
+        rot_what_others_dropped(cluster, client, node);
+        client.sleep(kSoon);
+        EXPECT_GT(cluster.log_begins(node), 60u);
+        for (std::uint64_t i = 120; i < 240; ++i) commit(client, noise(i));
+        client.sleep(kSoon);
+        EXPECT_GT(cluster.log_begins(node), 130u) << "it goes on packing";
+        cluster.power_loss();
+        expect_agreement(cluster, client, 3);
+        for (const std::uint32_t other : {node % 3 + 1, (node + 1) % 3 + 1}) cluster.crash(other);
+        const auto kept = client.read(60);
+        ASSERT_TRUE(kept && !kept->empty());
+        EXPECT_EQ(kept->front().data, noise(60));
+      });
+    });
+  }
+}
+
+// A snapshot had to wait for the end of a segment, which waited for such a body: the node never applied anything again.
+TEST(Scenarios, WhoCannotEndASegmentCatchesUpAllTheSame) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 4096});
+    expect_run(cluster, [&](Client& client) {
+      (void)next_leader(cluster, client);
+      const std::uint32_t node = cluster.follower(1);
+      rot_what_others_dropped(cluster, client, node);
+      cluster.isolate(node);
+      for (std::uint64_t i = 120; i < 300; ++i) commit(client, noise(i));
+      client.sleep(io::seconds(2));
+      cluster.heal();
+      expect_agreement(cluster, client, 3);
+    });
+  });
+}
+
 // A node kept damaged history for years, until it was the last one that had it.
 TEST(Scenarios, HistoryThatRotsComesBackBeforeAnybodyAsks) {
   for_seeds([](std::uint64_t seed) {

@@ -322,6 +322,12 @@ bool Client::transfer(std::uint32_t to, std::uint32_t partition, io::Duration li
   return inside_.ask<TransferResult>(TransferCall{group_of(partition), NodeId(to)}, limit).has_value();
 }
 
+bool Client::drop_before(std::uint64_t id, std::uint32_t partition, io::Duration limit) {
+  HistoryLimits limits;
+  limits.before = TxnId(id);
+  return inside_.ask<RetentionResult>(RetentionCall{group_of(partition), limits}, limit).has_value();
+}
+
 void Client::sleep(io::Duration span) { inside_.host->sleep(span); }
 
 // ---- the cluster
@@ -341,6 +347,7 @@ Cluster::Cluster(const ClusterOptions& options) : world_(std::make_unique<World>
     node.options.group.compactor.writer.block_bytes = 1024;
     node.options.scrubber.pause = io::milliseconds(100);
   }
+  if (options.cache_bytes) node.options.group.cache_bytes = *options.cache_bytes;
   node.options.group.machine = options.machine;
   node.options.journal.file_bytes = options.journal_writes ? 1u << 20 : 8u << 20;
   node.options.journal.identity_sectors = options.journal_writes.value_or(512);

@@ -43,6 +43,8 @@ struct ClusterOptions {
   std::optional<std::uint64_t> segment_bytes{};
   // Writes after which its journal begins another file, and gives back those that nobody needs; not given: likewise.
   std::optional<std::uint32_t> journal_writes{};
+  // Of its log's end, that a node keeps in memory; not given: likewise.
+  std::optional<std::uint64_t> cache_bytes{};
   // A state machine of your own in each partition: then client.query() asks it.
   node::MachineFactory machine{};
   // So many more nodes, numbered behind the others, are taking the place of all but the first. The change stands still in its
@@ -129,6 +131,8 @@ class Client {
   std::optional<std::uint32_t> create_partitions(std::uint32_t total, io::Duration limit = io::seconds(30));
   // Orders the partition's leader to hand over to this node. True: it has begun; see Cluster::leader() for what came of it.
   bool transfer(std::uint32_t to, std::uint32_t partition = 0, io::Duration limit = io::seconds(30));
+  // As `reel admin retention --before`: what precedes this transaction is to go. False: no answer in time.
+  bool drop_before(std::uint64_t id, std::uint32_t partition = 0, io::Duration limit = io::seconds(30));
   void sleep(io::Duration span);
 
  private:

@@ -269,6 +269,7 @@ class Core {
   // Entries whose bodies cannot be read, in order.
   const std::vector<Fault>& faults() const { return faults_; }
   const Fault* fault_at(Index index) const;
+  bool is_damaged_up_to(Index index) const { return !faults_.empty() && faults_.front().index <= index; }
   // Of a leader that cannot begin: the entry that it waits for, when every other voter has said in this term that it cannot bring it
   // either. Nobody can lead then, until somebody comes back with another disk.
   std::optional<Index> lost() const;
@@ -371,7 +372,6 @@ class Core {
   bool is_ruled_out(const Fault& fault) const;
   void resolve(Output& out);
   void begin_term(std::optional<Index> cut, Output& out);
-  bool is_damaged_up_to(Index index) const { return !faults_.empty() && faults_.front().index <= index; }
 
   // ---- readmission.cc: whoever forgot what it promised
   struct Recalled {
