@@ -32,12 +32,13 @@ void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t nod
 TEST(Scenarios, WhatRotsHereAndIsDroppedElsewhereIsLeftBehind) {
   for (const bool leads : {false, true}) {
     for_seeds([leads](std::uint64_t seed) {
-      Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 4096});
+      Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 1});
       expect_run(cluster, [&](Client& client) {
         const std::uint32_t leader = next_leader(cluster, client);
         const std::uint32_t node = leads ? leader : cluster.follower(1);
         rot_what_others_dropped(cluster, client, node);
         client.sleep(kSoon);
+        EXPECT_EQ(cluster.seen("group.snapshot_for_the_trailing_state"), 1u);
         EXPECT_GT(cluster.log_begins(node), 60u);
         for (std::uint64_t i = 120; i < 240; ++i) commit(client, noise(i));
         client.sleep(kSoon);
@@ -56,7 +57,7 @@ TEST(Scenarios, WhatRotsHereAndIsDroppedElsewhereIsLeftBehind) {
 // A snapshot had to wait for the end of a segment, which waited for such a body: the node never applied anything again.
 TEST(Scenarios, WhoCannotEndASegmentCatchesUpAllTheSame) {
   for_seeds([](std::uint64_t seed) {
-    Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 4096});
+    Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 1});
     expect_run(cluster, [&](Client& client) {
       (void)next_leader(cluster, client);
       const std::uint32_t node = cluster.follower(1);
@@ -66,6 +67,7 @@ TEST(Scenarios, WhoCannotEndASegmentCatchesUpAllTheSame) {
       client.sleep(io::seconds(2));
       cluster.heal();
       expect_agreement(cluster, client, 3);
+      EXPECT_GT(cluster.seen("group.compaction_given_up"), 0u);
     });
   });
 }

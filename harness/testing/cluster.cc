@@ -347,7 +347,10 @@ Cluster::Cluster(const ClusterOptions& options) : world_(std::make_unique<World>
     node.options.group.compactor.writer.block_bytes = 1024;
     node.options.scrubber.pause = io::milliseconds(100);
   }
-  if (options.cache_bytes) node.options.group.cache_bytes = *options.cache_bytes;
+  if (options.cache_bytes) {
+    node.options.group.cache_bytes = *options.cache_bytes;
+    node.options.group.read_cache_bytes = *options.cache_bytes;
+  }
   node.options.group.machine = options.machine;
   node.options.journal.file_bytes = options.journal_writes ? 1u << 20 : 8u << 20;
   node.options.journal.identity_sectors = options.journal_writes.value_or(512);

@@ -43,7 +43,7 @@ struct ClusterOptions {
   std::optional<std::uint64_t> segment_bytes{};
   // Writes after which its journal begins another file, and gives back those that nobody needs; not given: likewise.
   std::optional<std::uint32_t> journal_writes{};
-  // Of its log's end, that a node keeps in memory; not given: likewise.
+  // That a node keeps in memory of its log's end, and as much of what it has read back; not given: likewise.
   std::optional<std::uint64_t> cache_bytes{};
   // A state machine of your own in each partition: then client.query() asks it.
   node::MachineFactory machine{};
