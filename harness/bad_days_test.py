@@ -10,6 +10,7 @@ without anybody's help.
 
 import argparse
 import base64
+import errno
 import os
 import re
 import subprocess
@@ -114,10 +115,15 @@ class SmallDisks(Cluster):
         return Path(f"/proc/{self.processes[node].pid}/root{self.data_of(node)}")
 
     def fill(self, node):
-        """But for a few sectors."""
-        space = os.statvfs(self.disk_of(node))
-        with open(self.disk_of(node) / "BALLAST", "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, (space.f_bavail - 64) * space.f_frsize)
+        """But for a few sectors. Until the disk says so: the node writes meanwhile, so nobody knows beforehand what fits."""
+        with open(self.disk_of(node) / "BALLAST", "wb", buffering=0) as file:
+            try:
+                while True:
+                    file.write(bytes(1 << 20))
+            except OSError as error:
+                if error.errno != errno.ENOSPC:
+                    raise
+            file.truncate(max(0, file.tell() - 64 * 4096))
 
     def make_room(self, node):
         (self.disk_of(node) / "BALLAST").unlink()
@@ -282,11 +288,12 @@ class FullDisks(Days):
         self.assertIn("free some of it", status["disk"])
         self.wait_for_words(self.follower, f"the disk of node {self.follower}: full: free some of it")
         acknowledged = len(self.lines)
+        self.cluster.wait_until("an append, since two disks have room", lambda _: len(self.lines) > acknowledged)
         for node in set(self.cluster.nodes) - {self.follower}:
             self.cluster.fill(node)
-        for node in self.cluster.nodes:
-            self.wait_for_condition(node, "full")
-        self.assertGreater(len(self.lines), acknowledged, "nobody could append although two disks had room")
+        # From the second on nothing is appended, so the third may never come to the end of the journal files that it has.
+        self.cluster.wait_until("most disks to be 'full'",
+                                lambda status: sum(each.get("disk_condition") == "full" for each in status.values()) >= 2)
         for node in self.cluster.nodes:
             self.cluster.make_room(node)
         self.wait_until_well()

@@ -4,6 +4,7 @@ Every child dies with the test (setpriv --pdeathsig), and a Workspace removes wh
 """
 
 import argparse
+import contextlib
 import json
 import os
 import secrets
@@ -51,15 +52,28 @@ class Workspace:
             shutil.rmtree(self.path, ignore_errors=True)
 
 
+class Port(int):
+    """No other test takes it while this object lives, also when its node is down: an abstract socket of its name says so."""
+
+    def __init__(self, number):
+        self.claim = socket.socket(socket.AF_UNIX)
+        self.claim.bind(f"\0reel-test-port-{number}")
+
+    def __del__(self):
+        self.claim.close()
+
+
 def free_ports(count, host="127.0.0.1"):
-    sockets = [socket.socket() for _ in range(count)]
-    try:
-        for each in sockets:
-            each.bind((host, 0))
-        return [each.getsockname()[1] for each in sockets]
-    finally:
-        for each in sockets:
-            each.close()
+    """None of those that Linux gives to whoever connects (from 32768 on): it would, while a node is down."""
+    ports = []
+    for number in secrets.SystemRandom().sample(range(10000, 32768), count + 100):
+        with contextlib.suppress(OSError), socket.socket() as probe:
+            port = Port(number)
+            probe.bind((host, number))
+            ports.append(port)
+        if len(ports) == count:
+            return ports
+    raise Failure(f"there are no free ports on {host}")
 
 
 def child(command, **settings):
@@ -98,8 +112,8 @@ class Cluster:
         self.choose_addresses()
 
     def choose_addresses(self):
-        ports = free_ports(len(self.nodes), self.host)
-        self.addresses = {node: f"{self.host}:{port}" for node, port in zip(self.nodes, ports)}
+        self.ports = free_ports(len(self.nodes), self.host)
+        self.addresses = {node: f"{self.host}:{port}" for node, port in zip(self.nodes, self.ports)}
 
     def data_of(self, node):
         return self.directory / f"node{node}"
