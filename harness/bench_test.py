@@ -172,6 +172,7 @@ class Bench(unittest.TestCase):
         self.assertLessEqual(SHARED | {"tps", "unpacked_tps", "ratio", "disk_mb_s", "unpacked_disk_mb_s"}, figures.keys())
         self.assertGreater(figures["tps"], 0)
         self.assertGreater(figures["unpacked_tps"], 0)
+        self.assertGreater(figures["burst_tps"], 0)
         self.nothing_is_left()
 
     def test_sim(self):

@@ -66,7 +66,7 @@ LocalCluster::LocalCluster(ClusterKind kind, const std::string& directory, std::
   plan.nodes = nodes;
   plan.settings = tuning.settings;
   plan.first_file_mib = tuning.first_file_mib;
-  plan.format_disks = kind == ClusterKind::replicas;
+  plan.format_disks = kind != ClusterKind::floor;
   make_cluster(plan);
   children_.resize(nodes);
   for (std::uint32_t node = 1; node <= nodes; ++node) {
@@ -76,9 +76,10 @@ LocalCluster::LocalCluster(ClusterKind kind, const std::string& directory, std::
 }
 
 void LocalCluster::start(std::uint32_t node) {
-  std::vector<std::string> arguments{"node", "--config", config_path(directory_, node)};
-  if (kind_ == ClusterKind::floor)
-    arguments = {"bench", "floor-node", "--config", config_path(directory_, node)};
+  std::vector<std::string> arguments{"node"};
+  if (kind_ != ClusterKind::replicas)
+    arguments = {"bench", kind_ == ClusterKind::floor ? "floor-node" : "unpacked-node"};
+  arguments.insert(arguments.end(), {"--config", config_path(directory_, node)});
   children_[node - 1] =
       std::make_unique<Child>(arguments, directory_ + "/node" + std::to_string(node) + ".log");
 }

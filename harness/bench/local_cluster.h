@@ -31,6 +31,7 @@ class BenchDirectory {
 
 enum class ClusterKind : std::uint8_t {
   replicas,  // `reel node`
+  unpacked,  // the same with segments off: their journals grow for ever
   floor,     // the same processes and calls without consensus (floor_node.h)
 };
 

@@ -483,11 +483,16 @@ void add_bench(CLI::App& app, Run& run) {
   add_bench_history(*bench, run);
   add_sim_bench(*bench, run);
   add_bench_check(*bench, run);
-  CLI::App* node = bench->add_subcommand("floor-node", "One process of `bench floor`");
+  add_bench_node(*bench, run, "floor-node", run_floor_node);
+}
+
+void add_bench_node(CLI::App& bench, Run& run, const std::string& name,
+                    Exit (*serve)(const std::string& config)) {
+  CLI::App* node = bench.add_subcommand(name, "One process of a benchmark");
   node->group("");  // hidden
   auto config = std::make_shared<std::string>();
   node->add_option("--config", *config, "its configuration")->required();
-  node->callback([config, &run] { run = [config] { return run_floor_node(*config); }; });
+  node->callback([config, serve, &run] { run = [config, serve] { return serve(*config); }; });
 }
 
 }  // namespace reel::harness

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
 
@@ -13,15 +12,14 @@
 #include "harness/command/bench_flags.h"
 #include "harness/command/command.h"
 #include "harness/progress.h"
+#include "harness/serve_node.h"
 
 namespace reel::harness {
 namespace {
 
 constexpr int kTurns = 2;
-// A journal of up to 1 GiB is left alone, and so are segments that are not full.
 constexpr std::uint64_t kWholeJournalMibMax = 960;
 constexpr std::uint64_t kWholeJournalMibPerSecond = 256;
-constexpr const char* kNothingIsPacked = "segment_mib = 1024\njournal_file_mib = 8\n";
 
 struct HistoryFlags : ClusterFlags {
   std::uint32_t outstanding = 4096;
@@ -88,29 +86,41 @@ void stream(real::Loop& loop, LocalCluster& cluster, const HistoryFlags& flags, 
   streamed.peak_rss = std::max(streamed.peak_rss, cluster.peak_rss_bytes());
 }
 
-// A cluster that never gets to packing: all that it is given has room in the first file of its journal, which is made before it
-// starts, as files are that have been used before. It ends when that is full.
-void stream_unpacked(real::Loop& loop, const std::string& directory, const HistoryFlags& flags,
-                     Streamed& streamed) {
+// The process that LocalCluster starts; not for people, since nothing bounds its journal and its memory.
+Exit run_unpacked_node(const std::string& path) {
+  NodeConfig config = read_node_config(path);
+  config.options.journal_bytes_max = config.options.group.compactor.segment_bytes = UINT64_MAX / 4;
+  if (const auto served = serve_node(std::move(config)); !served) refuse(served.error());
+  return Exit::ok;
+}
+
+// To a new cluster with segments off.
+void stream_unpacked(real::Loop& loop, const std::string& parent, const Tuning& tuning,
+                     const HistoryFlags& flags, const Turn& turn, Streamed& streamed) {
+  const BenchDirectory directory(parent);
+  LocalCluster cluster(ClusterKind::unpacked, directory.path() + "/unpacked", flags.nodes, tuning);
+  stream(loop, cluster, flags, turn, streamed);
+  for (const StatusResult& status : cluster.await_ready(loop, kReadyMax)) {
+    if (status.groups.front().history_bytes > 0) refuse("history was packed although segments are off");
+  }
+}
+
+// What no cluster can keep up: it neither packs nor makes files. All that it is given has room in the first file of its journal,
+// which is made before it starts. It ends when that is full.
+void stream_burst(real::Loop& loop, const std::string& parent, const HistoryFlags& flags,
+                  Streamed& streamed) {
   const double seconds = std::clamp(flags.seconds / 6, 0.3, 4.0);
   const auto mib = std::clamp(static_cast<std::uint64_t>(seconds * kWholeJournalMibPerSecond),
                               std::uint64_t{64}, kWholeJournalMibMax);
-  {
-    show("making a journal that holds everything");
-    LocalCluster cluster(ClusterKind::replicas, directory, flags.nodes, {kNothingIsPacked, mib});
-    // A quarter of the file is for identities, and bodies are rounded up to sectors.
-    const Turn turn{seconds, std::min(0.3, seconds / 4), (mib << 20) * 5 / 8 / bytes_in_log(flags.size),
-                    "without packing"};
-    stream(loop, cluster, flags, turn, streamed);
-    for (const StatusResult& status : cluster.await_ready(loop, kReadyMax)) {
-      if (status.groups.front().history_bytes > 0) refuse("history was packed that should have waited");
-    }
-  }
-  std::error_code ignored;
-  std::filesystem::remove_all(directory, ignored);
+  show("making a journal that holds everything");
+  // A quarter of the file is for identities, and bodies are rounded up to sectors.
+  const Turn turn{seconds, std::min(0.3, seconds / 4), (mib << 20) * 5 / 8 / bytes_in_log(flags.size),
+                  "burst"};
+  stream_unpacked(loop, parent, {"journal_file_mib = 8\n", mib}, flags, turn, streamed);
 }
 
-void print_json(const HistoryFlags& flags, const Streamed& packed, const Streamed& unpacked) {
+void print_json(const HistoryFlags& flags, const Streamed& packed, const Streamed& unpacked,
+                const Streamed& burst) {
   const double cpu_us = microseconds_of(packed.cpu_ns);
   nlohmann::ordered_json json;
   json["what"] = "history";
@@ -129,6 +139,9 @@ void print_json(const HistoryFlags& flags, const Streamed& packed, const Streame
   json["unpacked_disk_mb_s"] = rounded(unpacked.disk_mb_s());
   json["unpacked_cpu_us_per_txn"] =
       rounded(microseconds_of(unpacked.cpu_ns) / std::max(1.0, unpacked.transactions));
+  json["burst_tps"] = std::round(burst.tps());
+  json["of_burst"] = rounded(packed.tps() / std::max(1.0, burst.tps()));
+  json["burst_disk_mb_s"] = rounded(burst.disk_mb_s());
   fmt::print("{}\n", json.dump());
 }
 
@@ -142,15 +155,19 @@ Exit run_history(const HistoryFlags& flags) {
   loop.on_stop_signal([&loop](int) { loop.stop(); });
   Streamed packed;
   Streamed unpacked;
+  Streamed burst;
   for (int turn = 0; turn < kTurns; ++turn) {
     // The first time until its journal goes round, and makes no new files.
     const double warm_up = std::clamp(flags.seconds / (turn == 0 ? 4 : 20), 0.2, turn == 0 ? 10.0 : 1.0);
     stream(loop, cluster, flags, {flags.seconds / kTurns, warm_up, UINT64_MAX, "with packing"}, packed);
-    stream_unpacked(loop, directory.path() + "/unpacked", flags, unpacked);
+    stream_unpacked(loop, directory.path(), {}, flags,
+                    {flags.seconds / kTurns, std::min(warm_up, 2.0), UINT64_MAX, "without packing"},
+                    unpacked);
+    stream_burst(loop, directory.path(), flags, burst);
   }
   show_done();
   if (flags.json) {
-    print_json(flags, packed, unpacked);
+    print_json(flags, packed, unpacked, burst);
     return Exit::ok;
   }
   fmt::print(
@@ -158,8 +175,10 @@ Exit run_history(const HistoryFlags& flags) {
       "{:.2f} of it\n",
       packed.tps(), packed.seconds, unpacked.tps(), packed.tps() / std::max(1.0, unpacked.tps()));
   fmt::print(
-      "  the nodes wrote {:.0f} MB/s and {:.0f} MB/s: if that is all the disk can, packing costs its share\n",
-      packed.disk_mb_s(), unpacked.disk_mb_s());
+      "  for moments, into a journal that was made beforehand: {:.0f}/s; packing keeps {:.2f} of that\n",
+      burst.tps(), packed.tps() / std::max(1.0, burst.tps()));
+  fmt::print("  the nodes wrote {:.0f}, {:.0f} and {:.0f} MB/s\n", packed.disk_mb_s(), unpacked.disk_mb_s(),
+             burst.disk_mb_s());
   return Exit::ok;
 }
 
@@ -173,12 +192,13 @@ void add_bench_history(CLI::App& bench, Run& run) {
   flags->add_to(*command);
   command->add_option("--outstanding", flags->outstanding, "transactions without an answer at once")
       ->capture_default_str();
-  command->add_option("--seconds", flags->seconds, "with packing; without it takes moments")
+  command->add_option("--seconds", flags->seconds, "with packing, and as many without")
       ->capture_default_str();
   command->add_flag("--compressible", flags->compressible,
                     "data that compresses to a fraction; else to nothing, which is the most to write");
   add_json_flag(*command, flags->json);
   command->callback([flags, &run] { run = [flags] { return run_history(*flags); }; });
+  add_bench_node(bench, run, "unpacked-node", run_unpacked_node);
 }
 
 }  // namespace reel::harness

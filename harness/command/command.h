@@ -41,6 +41,8 @@ void add_bench_check(CLI::App& bench, Run& run);
 void add_bench_contention(CLI::App& bench, Run& run);
 void add_bench_feed(CLI::App& bench, Run& run);
 void add_bench_history(CLI::App& bench, Run& run);
+void add_bench_node(CLI::App& bench, Run& run, const std::string& name,
+                    Exit (*serve)(const std::string& config));  // hidden
 void add_bench_mend(CLI::App& bench, Run& run);
 void add_bench_overload(CLI::App& bench, Run& run);
 void add_bench_sessions(CLI::App& bench, Run& run);
