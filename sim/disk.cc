@@ -400,9 +400,9 @@ void Disk::compact(File& file, const VolatileWrite& write) {
     const Page& page = write.pages[i];
     const std::uint64_t at = write.first_page + i;
     if (at >= file.durable.size() || page.size() < io::kSectorBytes) continue;
-    const bool is_zero = used_bytes_of(page.span()) == 0;
-    const Page small = is_zero ? Page() : packed(page.span());
-    if (small.empty() && !is_zero) continue;
+    Page small = packed(page.span());
+    if (small.empty()) continue;
+    if (small.size() == 1) small = {};  // all zeros
     if (file.durable[at].data() == page.data()) file.durable.set(at, small);
     if (at < file.visible.size() && file.visible[at].data() == page.data()) file.visible.set(at, small);
   }

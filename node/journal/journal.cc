@@ -74,7 +74,7 @@ class Journal::Impl {
   Lsn last() const { return last_; }
   const std::optional<node::Stop>& failure() const { return failure_; }
   std::uint64_t syncs() const { return sync_count_; }
-  std::uint64_t bytes() const;
+  std::uint64_t bytes() const { return file_bytes_ + spares_.size() * options_.file_bytes; }
   std::uint64_t files() const { return files_.size(); }
   bool waits_for_space() const { return waits_for_space_; }
   void look_for_space() { looks_again_ = !maker_.has_value(); }
@@ -166,6 +166,7 @@ class Journal::Impl {
   Options options_;
   Stamp stamp_;
   std::vector<JournalFile> files_;
+  std::uint64_t file_bytes_ = 0;  // of all those: every step asks
   std::size_t current_ = 0;
   std::optional<FileMaker> maker_;
   std::vector<JournalFile> spares_;  // given back, and open
@@ -207,6 +208,7 @@ Journal::Impl::Impl(const Options& options, const Stamp& stamp, Recovered recove
       mark_due_(recovered.mark_due) {
   REEL_ASSERT(!problem_with(options) && current_ < files_.size());
   REEL_ASSERT(recovered.next_lsn.value > 0 && next_batch_ > 0);
+  for (const JournalFile& file : files_) file_bytes_ += file.geometry.file_bytes;
   for (auto& [group, log] : recovered.groups) {
     for (const Damage& damage : log.damages) {
       if (damage.undecided) undecided_.emplace(std::pair(group, damage.index), damage.lsn);
@@ -405,6 +407,7 @@ void Journal::Impl::drop_files(node::DiskQueue& out) {
   for (; files_[count].sequence < front_->file_sequence; ++count) {
     const JournalFile& file = files_[count];
     REEL_ASSERT(file.reads == 0 && count < current_);
+    file_bytes_ -= file.geometry.file_bytes;
     const bool fits =
         file.geometry == Geometry{options_.file_bytes, options_.identity_sectors} && file.sequence > let_go_;
     if (fits && spares_.size() < options_.spare_files_max) {
@@ -614,7 +617,7 @@ void Journal::Impl::on_disk(const io::DiskResult& result, node::DiskQueue& out) 
     if (maker_->failure() && !maker_->lacks_space()) return fail(*maker_->failure());
     if (!maker_->done() && !maker_->lacks_space()) return;
     waits_for_space_ = maker_->lacks_space();
-    if (maker_->done()) files_.push_back(maker_->file());
+    if (maker_->done()) file_bytes_ += files_.emplace_back(maker_->file()).geometry.file_bytes;
     maker_.reset();
     return;
   }
@@ -765,13 +768,6 @@ std::optional<Journal::Zone> Journal::Impl::zone_behind(std::uint64_t file_seque
   const bool may_grow = at == current_ || on_their_way > 0;
   zone.end = may_grow ? file.geometry.identity_at(zone.identities) : file.geometry.body_begin();
   return zone;
-}
-
-std::uint64_t Journal::Impl::bytes() const {
-  std::uint64_t sum = 0;
-  for (const JournalFile& file : files_) sum += file.geometry.file_bytes;
-  for (const JournalFile& file : spares_) sum += file.geometry.file_bytes;
-  return sum;
 }
 
 Journal::Journal(const Options& options, const Stamp& stamp, Recovered recovered)

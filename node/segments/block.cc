@@ -125,12 +125,12 @@ bool content_holds(const BlockHead& head, std::span<const std::byte> block) {
          io::checksum(block.subspan(kBlockHeadBytes)) == head.content;
 }
 
-Decompressor::Decompressor() : context_(ZSTD_createDCtx()) { REEL_CHECK(context_ != nullptr); }
-
 std::expected<Bytes, DecodeError> Decompressor::decompress(const BlockHead& head, const Bytes& block) {
   if (!content_holds(head, block.span())) return std::unexpected(DecodeError::damaged);
   const Bytes stored = block.slice(kBlockHeadBytes, head.stored_bytes);
   if (head.codec == Codec::none) return stored;
+  if (!context_) context_.reset(ZSTD_createDCtx());
+  REEL_CHECK(context_ != nullptr);
   io::Buffer raw = io::Buffer::allocate(head.raw_bytes);
   const std::size_t size =
       ZSTD_decompressDCtx(context_.get(), raw.data(), raw.size(), stored.data(), stored.size());

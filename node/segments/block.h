@@ -66,7 +66,6 @@ class Compressor {
 
 class Decompressor {
  public:
-  Decompressor();
   // The raw content of a block that begins with this head, checked in full. Without a codec it is a slice of
   // `block`.
   [[nodiscard]] std::expected<Bytes, DecodeError> decompress(const BlockHead& head, const Bytes& block);
@@ -75,7 +74,8 @@ class Decompressor {
   struct Free {
     void operator()(ZSTD_DCtx_s* context) const;
   };
-  std::unique_ptr<ZSTD_DCtx_s, Free> context_;
+  std::unique_ptr<ZSTD_DCtx_s, Free>
+      context_;  // from the first compressed block on: most writers never see one
 };
 // The stored bytes behind the head, and nothing else, with the checksum that the head gives them.
 [[nodiscard]] bool content_holds(const BlockHead& head, std::span<const std::byte> block);
