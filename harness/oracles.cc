@@ -98,7 +98,7 @@ void Oracles::on_applied(NodeId node, const node::NoteApplied& applied) {
         if (has_bank_ && applied.group == kBankGroup) on_bank(transaction);
         if (!machines_.empty() && machines_[applied.group.value - 1].truth.next() == transaction.id) {
           Machine& machine = machines_[applied.group.value - 1];
-          machine.truth.apply(transaction);
+          machine.truth.apply_transaction(transaction);
           take(machine.oracle.committed(machine.truth.digest()));
         }
       });

@@ -32,7 +32,7 @@ Bytes SimulatedMachine::answer(const Bytes& question, std::uint64_t digest) {
   return Bytes::copy_of(answer);
 }
 
-void SimulatedMachine::apply(const log::Transaction& transaction) {
+void SimulatedMachine::apply_transaction(const log::Transaction& transaction) {
   ++next_;
   order_ = io::keyed_hash(order_, {digest_of(transaction)});
   put(order_ % kSlots, Bytes::copy_of(transaction.record.data));

@@ -10,7 +10,7 @@
 
 namespace reel::harness {
 
-class SimulatedMachine final : public node::StateMachine {
+class SimulatedMachine final : public node::TransactionMachine {
  public:
   // Hears of the machine whenever it is to be saved.
   using Saved = std::function<void(const SimulatedMachine&)>;
@@ -23,7 +23,7 @@ class SimulatedMachine final : public node::StateMachine {
   [[nodiscard]] static Bytes answer(const Bytes& question, std::uint64_t digest);
 
   std::string name() const override { return "simulated 1"; }
-  void apply(const log::Transaction& transaction) override;
+  void apply_transaction(const log::Transaction& transaction) override;
   Bytes query(const Bytes& question) const override { return answer(question, digest()); }
   Snapshot snapshot() const override;
   std::expected<void, std::string> restore(const Bytes& item) override;

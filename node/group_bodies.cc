@@ -320,7 +320,7 @@ bool Group::apply(Context& context) {
     const std::span<const std::byte> payload = body == nullptr ? std::span<const std::byte>() : body->span();
     auto applied = state_.apply(identity, payload);
     if (identity.kind == EntryKind::cluster && applied) applied = apply_commands(payload);
-    if (machine_ && applied) applied = apply_transactions(*machine_, identity, payload);
+    if (machine_ && applied) applied = machine_->apply(identity, payload);
     if (!applied) {
       fail("entry " + std::to_string(next.value) + " cannot be applied: " + std::string(applied.error()));
       return true;

@@ -6,12 +6,12 @@ namespace reel::node {
 
 std::expected<void, std::string_view> PartitionState::apply(const EntryIdentity& identity,
                                                             std::span<const std::byte> payload) {
-  if (auto applied = log.apply(identity, payload); !applied) return applied;
-  if (identity.kind == EntryKind::cluster) {
-    if (!cluster) return std::unexpected(kNotOfTheCluster);
-    return cluster->apply(payload);
+  if (identity.kind == EntryKind::cluster && !cluster) return std::unexpected(kNotOfTheCluster);
+  StateMachine* const parts[] = {&log, cluster ? &*cluster : nullptr, machine.get()};
+  for (StateMachine* part : parts) {
+    if (part == nullptr) continue;
+    if (auto applied = part->apply(identity, payload); !applied) return applied;
   }
-  if (machine) return apply_transactions(*machine, identity, payload);
   return {};
 }
 
@@ -31,15 +31,6 @@ std::unique_ptr<StateMachine> StateKind::begin_machine() const {
     REEL_CHECK(name_bytes > 0 && name_bytes <= kMachineNameBytesMax);
   }
   return begun;
-}
-
-std::expected<void, std::string_view> apply_transactions(StateMachine& machine, const EntryIdentity& identity,
-                                                         std::span<const std::byte> payload) {
-  if (identity.kind != EntryKind::transactions) return {};
-  const bool readable = log::for_each_transaction(
-      payload, TxnId(), [&](const log::Transaction& transaction) { machine.apply(transaction); });
-  if (!readable) return std::unexpected("its records cannot be read");
-  return {};
 }
 
 }  // namespace reel::node

@@ -1,8 +1,7 @@
 // What the entries of a partition's log amount to: the log's own state, in partition 0 that of the cluster, and a user's state
 // machine, if it was given one. A pure function of the entries.
 //
-// The log and the cluster are typed parts, not StateMachines: they take entries, where a machine takes transactions, and are asked
-// at every append. What all three share is how they are saved and read back: item by item (state_snapshot.h).
+// Each of the three is a StateMachine. The first two are known by their types, too: every append asks them.
 #pragma once
 
 #include <expected>
@@ -43,9 +42,5 @@ struct StateKind {
   [[nodiscard]] PartitionState begin() const;
   [[nodiscard]] std::unique_ptr<StateMachine> begin_machine() const;
 };
-
-// Gives the machine the transactions of an entry, if it has any.
-std::expected<void, std::string_view> apply_transactions(StateMachine& machine, const EntryIdentity& identity,
-                                                         std::span<const std::byte> payload);
 
 }  // namespace reel::node

@@ -1,11 +1,12 @@
 // StateMachine: a state of your own that the log keeps, in each partition that you give one. It is made of the partition's
 // transactions, saved with the log's own state, restored from that, brought to nodes that lag or lost their disk, and can be
-// asked (QueryCall): with the guarantees of the log, and in the simulator as in production.
+// asked (QueryCall): with the guarantees of the log, and in the simulator as in production. The log's own sessions and locks, and
+// the cluster's reader groups, are StateMachines too (built_in_machine.h). Yours is most likely a TransactionMachine:
 //
-//   class Counter final : public node::StateMachine {
+//   class Counter final : public node::TransactionMachine {
 //    public:
 //     std::string name() const override { return "counter 1"; }
-//     void apply(const log::Transaction& one) override { total_ += one.record.data.size(); }
+//     void apply_transaction(const log::Transaction& one) override { total_ += one.record.data.size(); }
 //     Bytes query(const Bytes&) const override { return Bytes::copy_of(std::to_string(total_)); }
 //     Snapshot snapshot() const override {
 //       return [this, done = false]() mutable -> std::optional<Bytes> {
@@ -18,7 +19,7 @@
 //   options.group.machine = [](std::uint32_t partition) { return std::make_unique<Counter>(); };
 //
 // What it may rely on
-// - apply() gets every committed transaction of its partition once, in order of id, without gaps: from 0 on, or from behind
+// - apply_transaction() gets every committed transaction of its partition once, in order of id, without gaps: from 0 on, or from behind
 //   what was restored. What was refused or burned never comes.
 // - All calls come from one thread, one after the other. While it is saved, nothing is applied to it.
 //
@@ -40,7 +41,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 
 #include "node/log/record.h"
 #include "node/types.h"
@@ -58,12 +61,15 @@ class StateMachine {
   // machine; one that still reads what its predecessor saved keeps the name.
   virtual std::string name() const = 0;
 
-  // The next transaction. It lies in the log's memory: what is to stay has to be copied.
-  virtual void apply(const log::Transaction& transaction) = 0;
+  // The next committed entry, of whatever kind (log/record.h has the layout of those with transactions). It lies in the log's memory:
+  // what is to stay has to be copied. An error is a constant that says why it cannot be read, and stops the node. A log that came
+  // back from a backup has the same transactions, but need not have the same entries.
+  virtual std::expected<void, std::string_view> apply(const EntryIdentity& identity,
+                                                      std::span<const std::byte> payload) = 0;
 
   // Answers a client, from everything that is applied. The question is untrusted, at most kQueryBytesMax; an answer above
-  // kQueryAnswerBytesMax does not reach the client, who hears that instead.
-  virtual Bytes query(const Bytes& question) const = 0;
+  // kQueryAnswerBytesMax does not reach the client, who hears that instead. One that takes no questions answers nothing.
+  virtual Bytes query(const Bytes& /*question*/) const { return {}; }
 
   // Gives the state item by item, of 1 to kMachineItemBytesMax bytes each, then nothing. The machine stands still, and stays, until
   // the last call. The items are asked for twice: first to know how large they are together.
@@ -73,6 +79,22 @@ class StateMachine {
   // Takes the next item of a snapshot, whole; of a machine that nothing was applied to yet, in order. Another version of this code
   // may have written it: an error is a sentence that says why it cannot be used, and stops the node.
   virtual std::expected<void, std::string> restore(const Bytes& item) = 0;
+};
+
+// One that cares for transactions, and not for the entries that they came in.
+class TransactionMachine : public StateMachine {
+ public:
+  // The next transaction. It lies in the log's memory: what is to stay has to be copied.
+  virtual void apply_transaction(const log::Transaction& transaction) = 0;
+
+  std::expected<void, std::string_view> apply(const EntryIdentity& identity,
+                                              std::span<const std::byte> payload) final {
+    if (identity.kind != EntryKind::transactions) return {};
+    const bool readable = log::for_each_transaction(
+        payload, TxnId(), [this](const log::Transaction& transaction) { apply_transaction(transaction); });
+    if (!readable) return std::unexpected("its records cannot be read");
+    return {};
+  }
 };
 
 // Makes the machine of a partition (0, 1, …) as it is before the first transaction; nullptr: this partition has none.

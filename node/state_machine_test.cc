@@ -110,10 +110,10 @@ TEST(StateMachine, IsAskedOnlyWhereThereIsOne) {
 }
 
 // Knows nothing, and says it at length.
-class Talker final : public StateMachine {
+class Talker final : public TransactionMachine {
  public:
   std::string name() const override { return "talker"; }
-  void apply(const log::Transaction&) override {}
+  void apply_transaction(const log::Transaction&) override {}
   Bytes query(const Bytes& question) const override {
     return Bytes::copy_of(std::string(kQueryAnswerBytesMax + question.size(), 'x'));
   }

@@ -19,18 +19,36 @@ std::string described(std::string_view machine) {
   return machine.empty() ? "no state machine" : "the state machine '" + std::string(machine) + "'";
 }
 
+std::vector<std::byte> header_of(int parts, std::string_view machine) {
+  std::vector<std::byte> header(kHeaderBytes + machine.size());
+  io::store(header.data(), kVersion);
+  io::store(header.data() + 2, static_cast<std::uint16_t>(parts));
+  io::store(header.data() + 4, static_cast<std::uint32_t>(machine.size()));
+  std::ranges::copy(std::as_bytes(std::span(machine)), header.data() + kHeaderBytes);
+  return header;
+}
+
 }  // namespace
 
 // ---- writing
 
 StateSaver::StateSaver(const log::LogState& log, const cluster::ClusterState* cluster,
-                       const StateMachine* machine)
-    : log_(log), machine_(machine) {
-  if (cluster != nullptr) cluster_.emplace(*cluster);
+                       const StateMachine* machine) {
+  const std::string name = machine == nullptr ? "" : machine->name();
+  REEL_CHECK(name.empty() == (machine == nullptr) && name.size() <= kMachineNameBytesMax);
+  item_ =
+      header_of((cluster != nullptr ? kWithCluster : 0) | (log.base() != log::Base() ? kWithBase : 0), name);
+  bytes_bound_ = item_.size();
+  const BuiltInMachine* const built_in[] = {&log, cluster};
+  for (const BuiltInMachine* part : built_in) {
+    if (part == nullptr) continue;
+    parts_.push_back({.items = part->snapshot()});
+    bytes_bound_ += part->snapshot_bytes_max();
+  }
   if (machine == nullptr) return;
   measured_ = machine->snapshot();
-  items_ = machine->snapshot();
-  machine_bytes_ = machine->name().size() + kItemSizeBytes;
+  parts_.push_back({.items = machine->snapshot(), .with_sizes = true});
+  bytes_bound_ += kItemSizeBytes;
 }
 
 bool StateSaver::measure(std::size_t bytes_max) {
@@ -41,81 +59,60 @@ bool StateSaver::measure(std::size_t bytes_max) {
       break;
     }
     bytes += kItemSizeBytes + item->size();
-    machine_bytes_ += kItemSizeBytes + item->size();
+    bytes_bound_ += kItemSizeBytes + item->size();
   }
   return !measured_;
 }
 
 std::uint64_t StateSaver::bytes_bound() const {
   REEL_ASSERT(!measured_);
-  return kHeaderBytes + log_.bytes() + (cluster_ ? cluster_->bytes_bound() : 0) + machine_bytes_;
+  return bytes_bound_;
 }
-
-bool StateSaver::written() const {
-  return begun_ && log_.done() && (!cluster_ || cluster_->done()) && !items_;
-}
-bool StateSaver::done() const { return written() && rest_.empty(); }
 
 void StateSaver::next(std::vector<std::byte>& out, std::size_t bytes_max) {
   REEL_ASSERT(!done() && !measured_ && bytes_max > 0);
-  const std::size_t end = out.size() + bytes_max;
-  const auto rest = rest_.begin() + static_cast<std::ptrdiff_t>(rest_at_);
-  const std::size_t told = std::min(bytes_max, rest_.size() - rest_at_);
-  out.insert(out.end(), rest, rest + static_cast<std::ptrdiff_t>(told));
-  rest_at_ += told;
-  if (rest_at_ < rest_.size()) return;
-  rest_.clear();
-  rest_at_ = 0;
-  while (out.size() < end && !written()) write(out);
-  if (out.size() <= end) return;
-  rest_.assign(out.begin() + static_cast<std::ptrdiff_t>(end), out.end());
-  out.resize(end);
+  while (bytes_max > 0 && !done()) {
+    const auto told = std::span(item_).subspan(item_at_, std::min(bytes_max, item_.size() - item_at_));
+    out.insert(out.end(), told.begin(), told.end());
+    bytes_max -= told.size();
+    item_at_ += told.size();
+    if (item_at_ == item_.size()) fetch();
+  }
 }
 
-void StateSaver::write(std::vector<std::byte>& out) {
-  if (!begun_) return write_header(out);
-  if (!log_.done()) return log_.write(out);
-  if (cluster_ && !cluster_->done()) return cluster_->write(out);
-  write_item(out);
-}
-
-void StateSaver::write_header(std::vector<std::byte>& out) {
-  begun_ = true;
-  const std::string name = machine_ == nullptr ? "" : machine_->name();
-  REEL_CHECK(name.empty() == (machine_ == nullptr) && name.size() <= kMachineNameBytesMax);
-  out.resize(out.size() + kHeaderBytes);
-  std::byte* at = out.data() + out.size() - kHeaderBytes;
-  io::store(at, kVersion);
-  const int parts = (cluster_ ? kWithCluster : 0) | (log_.has_base() ? kWithBase : 0);
-  io::store(at + 2, static_cast<std::uint16_t>(parts));
-  io::store(at + 4, static_cast<std::uint32_t>(name.size()));
-  const auto bytes = std::as_bytes(std::span(name));
-  out.insert(out.end(), bytes.begin(), bytes.end());
-}
-
-void StateSaver::write_item(std::vector<std::byte>& out) {
-  const auto item = items_();
-  REEL_CHECK(!item || (!item->empty() && item->size() <= kMachineItemBytesMax));
-  out.resize(out.size() + kItemSizeBytes);
-  io::store(out.data() + out.size() - kItemSizeBytes, static_cast<std::uint32_t>(item ? item->size() : 0));
-  if (item) {
-    out.insert(out.end(), item->span().begin(), item->span().end());
-  } else {
-    items_ = nullptr;
+// An item ahead, so that the end is known with the last byte.
+void StateSaver::fetch() {
+  item_.clear();
+  item_at_ = 0;
+  while (item_.empty() && !parts_.empty()) {
+    const auto item = parts_.front().items();
+    REEL_CHECK(!item || (!item->empty() && item->size() <= kMachineItemBytesMax));
+    if (parts_.front().with_sizes) {
+      item_.resize(kItemSizeBytes);
+      io::store(item_.data(), static_cast<std::uint32_t>(item ? item->size() : 0));
+    }
+    if (item) {
+      item_.insert(item_.end(), item->span().begin(), item->span().end());
+    } else {
+      parts_.erase(parts_.begin());
+    }
   }
 }
 
 // ---- reading
 
 StateLoader::StateLoader(const StateKind& kind)
-    : log_(kind.log), machine_(kind.begin_machine()), passes_over_machine_(kind.passes_over_machine) {
-  if (kind.with_cluster) cluster_.emplace();
+    : state_(kind.begin()), passes_over_machine_(kind.passes_over_machine) {}
+
+BuiltInMachine* StateLoader::next_part() {
+  if (state_.log.wants() > 0) return &state_.log;
+  return state_.cluster && state_.cluster->wants() > 0 ? &*state_.cluster : nullptr;
 }
 
-std::size_t StateLoader::wants() const {
+std::size_t StateLoader::wants() {
   switch (step_) {
     case Step::header: return kHeaderBytes;
-    case Step::parts: return log_.wants() > 0 ? log_.wants() : cluster_->wants();
+    case Step::parts: return next_part()->wants();
     case Step::item_size: return kItemSizeBytes;
     case Step::name:
     case Step::item: return size_;
@@ -166,10 +163,10 @@ std::string StateLoader::take_header(const std::byte* at) {
   if (io::load<std::uint16_t>(at) != kVersion) return "state of an unknown version";
   size_ = io::load<std::uint32_t>(at + 4);
   const auto parts = io::load<std::uint16_t>(at + 2);
-  if ((parts & ~kWithBase) != (cluster_ ? kWithCluster : 0) || size_ > kMachineNameBytesMax) {
+  if ((parts & ~kWithBase) != (state_.cluster ? kWithCluster : 0) || size_ > kMachineNameBytesMax) {
     return "state of another kind of partition";
   }
-  if ((parts & kWithBase) != 0) log_.expect_base();
+  if ((parts & kWithBase) != 0) state_.log.expect_base();
   step_ = Step::name;
   return size_ == 0 ? take_name({}) : "";
 }
@@ -177,7 +174,7 @@ std::string StateLoader::take_header(const std::byte* at) {
 std::string StateLoader::take_name(std::string_view saved) {
   step_ = Step::parts;
   machine_follows_ = !saved.empty();
-  const std::string here = machine_ ? machine_->name() : "";
+  const std::string here = state_.machine ? state_.machine->name() : "";
   if (saved == here || passes_over_machine_) return "";
   refused_by_machine_ = true;
   return "it was saved with " + described(saved) + ", and this node is started with " + described(here) +
@@ -185,28 +182,25 @@ std::string StateLoader::take_name(std::string_view saved) {
 }
 
 std::string StateLoader::take_part(std::span<const std::byte> item) {
-  const std::string_view wrong = log_.wants() > 0 ? log_.take(item) : cluster_->take(item);
-  if (wrong.empty() && parts_are_whole()) step_ = machine_follows_ ? Step::item_size : Step::end;
-  return std::string(wrong);
+  if (const auto restored = next_part()->restore(Bytes::unowned(item)); !restored) return restored.error();
+  if (next_part() == nullptr) step_ = machine_follows_ ? Step::item_size : Step::end;
+  return "";
 }
 
 std::string StateLoader::take_machine_item(std::span<const std::byte> item) {
   step_ = Step::item_size;
   if (passes_over_machine_) return "";
-  const auto restored = machine_->restore(Bytes::copy_of(item));
+  const auto restored = state_.machine->restore(Bytes::copy_of(item));
   if (restored) return "";
   refused_by_machine_ = true;
-  return described(machine_->name()) + " refuses what was saved: " + restored.error();
+  return described(state_.machine->name()) + " refuses what was saved: " + restored.error();
 }
 
 std::expected<PartitionState, std::string> StateLoader::finish() {
   if (error_.empty() && step_ != Step::end) error_ = "state that was cut off";
   if (!error_.empty()) return std::unexpected(error_);
-  PartitionState loaded{log_.finish()};
-  if (cluster_) loaded.cluster = cluster_->finish();
-  loaded.machine = std::move(machine_);
   error_ = "state that was taken already";
-  return loaded;
+  return std::move(state_);
 }
 
 }  // namespace reel::node

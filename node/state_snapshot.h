@@ -25,8 +25,6 @@
 #include <string_view>
 #include <vector>
 
-#include "node/cluster/cluster_snapshot.h"
-#include "node/log/log_snapshot.h"
 #include "node/partition_state.h"
 
 namespace reel::node {
@@ -45,27 +43,24 @@ class StateSaver {
   // How much a machine has to say, only it knows: looks at about `bytes_max` more of that. True: all is known, at once if there is
   // no machine.
   [[nodiscard]] bool measure(std::size_t bytes_max);
-  // No less than all pieces together. O(reader groups). Requires that all is measured.
+  // No less than all pieces together. Requires that all is measured.
   std::uint64_t bytes_bound() const;
-  bool done() const;
+  bool done() const { return item_.empty(); }
   // Appends the next `bytes_max` bytes, or what is left. Requires !done() and bytes_max > 0.
   void next(std::vector<std::byte>& out, std::size_t bytes_max);
 
  private:
-  void write(std::vector<std::byte>& out);
-  void write_header(std::vector<std::byte>& out);
-  void write_item(std::vector<std::byte>& out);
-  bool written() const;
+  void fetch();
 
-  log::LogSaver log_;
-  std::optional<cluster::ClusterSaver> cluster_;
-  const StateMachine* machine_;
+  struct Part {
+    StateMachine::Snapshot items;
+    bool with_sizes = false;  // a user's
+  };
+  std::vector<Part> parts_;          // of which something is left to fetch
   StateMachine::Snapshot measured_;  // empty: nothing (more) to measure
-  std::uint64_t machine_bytes_ = 0;
-  StateMachine::Snapshot items_;  // empty: nothing (more) to write
-  bool begun_ = false;
-  std::vector<std::byte> rest_;  // of an item that was cut
-  std::size_t rest_at_ = 0;
+  std::uint64_t bytes_bound_ = 0;
+  std::vector<std::byte> item_;  // that is written next, from `item_at_` on
+  std::size_t item_at_ = 0;
 };
 
 // Takes untrusted bytes: counts are checked before memory is taken, and what loads obeys every invariant.
@@ -84,17 +79,15 @@ class StateLoader {
 
  private:
   enum class Step : std::uint8_t { header, name, parts, item_size, item, end };
-  std::size_t wants() const;
+  std::size_t wants();
   std::string take_item(std::span<const std::byte> item);
   std::string take_header(const std::byte* at);
   std::string take_name(std::string_view saved);
   std::string take_part(std::span<const std::byte> item);
   std::string take_machine_item(std::span<const std::byte> item);
-  bool parts_are_whole() const { return log_.wants() == 0 && (!cluster_ || cluster_->wants() == 0); }
+  BuiltInMachine* next_part();  // nullptr: all are whole
 
-  log::LogLoader log_;
-  std::optional<cluster::ClusterLoader> cluster_;
-  std::unique_ptr<StateMachine> machine_;
+  PartitionState state_;
   bool passes_over_machine_;
   bool machine_follows_ = false;
   Step step_ = Step::header;

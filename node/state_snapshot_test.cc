@@ -182,6 +182,28 @@ PartitionState load(const Saved& saved, const log::LogOptions& options, bool wit
   return loaded ? std::move(*loaded) : PartitionState{log::LogState(options), cluster::ClusterState()};
 }
 
+void copy_by_items(const StateMachine& from, StateMachine& to) {
+  const StateMachine::Snapshot items = from.snapshot();
+  while (const auto item = items()) ASSERT_TRUE(to.restore(*item).has_value()) << from.name();
+  EXPECT_FALSE(to.restore(*from.snapshot()()).has_value()) << from.name() << " takes more than a state";
+}
+
+// Reel's own machines could need more than the interface that everybody else has.
+TEST(StateSnapshot, BuiltInMachinesAreRestoredAsAnyOther) {
+  for (std::uint64_t seed = 0; seed < 100; ++seed) {
+    Draw draw(seed);
+    const StateKind kind{draw_options(draw), true};
+    PartitionState original = kind.begin();
+    if (draw(2) == 0) begin_late(original.log);
+    live(draw, original.log, draw(200));
+    live(draw, *original.cluster, draw(200));
+    PartitionState copy = kind.begin();
+    copy_by_items(original.log, copy.log);
+    copy_by_items(*original.cluster, *copy.cluster);
+    EXPECT_EQ(save(copy.log, &*copy.cluster), save(original.log, &*original.cluster)) << "seed " << seed;
+  }
+}
+
 // A node that began with a snapshot could drop another session, or forget another key, than those that did not.
 TEST(StateSnapshot, ALoadedLogGoesOnAsTheOriginal) {
   std::uint64_t shortened = 0;

@@ -10,14 +10,14 @@
 
 namespace reel::node {
 
-class TestMachine final : public StateMachine {
+class TestMachine final : public TransactionMachine {
  public:
   explicit TestMachine(std::string name = "test 1") : name_(std::move(name)) {}
 
   const std::vector<Bytes>& items() const { return items_; }
 
   std::string name() const override { return name_; }
-  void apply(const log::Transaction& transaction) override {
+  void apply_transaction(const log::Transaction& transaction) override {
     if (!transaction.record.data.empty()) items_.push_back(Bytes::copy_of(transaction.record.data));
   }
   Bytes query(const Bytes& question) const override {

@@ -24,10 +24,10 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 // Counts the transactions of its partition.
-class Counter final : public node::StateMachine {
+class Counter final : public node::TransactionMachine {
  public:
   std::string name() const override { return "counter"; }
-  void apply(const log::Transaction&) override { ++count_; }
+  void apply_transaction(const log::Transaction&) override { ++count_; }
   Bytes query(const Bytes& question) const override {
     return Bytes::copy_of(std::string(question.text()) + std::to_string(count_));
   }

@@ -11,11 +11,11 @@ namespace reel::testing {
 namespace {
 
 // Who has which telephone number. Transactions say "ann=50", or "ann=" when she has none any more.
-class PhoneBook final : public node::StateMachine {
+class PhoneBook final : public node::TransactionMachine {
  public:
   std::string name() const override { return "phone book 1"; }
 
-  void apply(const log::Transaction& transaction) override {
+  void apply_transaction(const log::Transaction& transaction) override {
     const Bytes data = Bytes::unowned(transaction.record.data);
     const std::size_t at = data.text().find('=');
     if (at == std::string_view::npos) return;  // somebody wrote something else

@@ -46,6 +46,25 @@ MemberId load_member(const std::byte* at) { return {load<std::uint64_t>(at), loa
 
 }  // namespace
 
+// ---- as a state machine
+
+ClusterState::Snapshot ClusterState::snapshot() const { return items_of(ClusterSaver(*this)); }
+std::uint64_t ClusterState::snapshot_bytes_max() const { return ClusterSaver(*this).bytes_bound(); }
+std::size_t ClusterState::wants() { return restored_ ? 0 : loader().wants(); }
+
+ClusterLoader& ClusterState::loader() {
+  if (!loader_) loader_ = std::make_shared<ClusterLoader>();
+  return *loader_;
+}
+
+std::string_view ClusterState::take(std::span<const std::byte> bytes) {
+  const std::string_view wrong = loader().take(bytes);
+  if (!wrong.empty() || loader_->wants() > 0) return wrong;
+  *this = loader_->finish();
+  restored_ = true;
+  return {};
+}
+
 // ---- writing
 
 ClusterSaver::ClusterSaver(const ClusterState& state)

@@ -32,12 +32,14 @@
 #include <algorithm>
 #include <expected>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "node/built_in_machine.h"
 #include "node/cluster/commands.h"
 
 namespace reel::cluster {
@@ -81,8 +83,20 @@ class ReaderGroup {
   std::uint32_t waiting_ = 0;
 };
 
-class ClusterState {
+class ClusterLoader;
+
+class ClusterState final : public node::BuiltInMachine {
  public:
+  std::string name() const override { return "cluster 1"; }
+  std::expected<void, std::string_view> apply(const EntryIdentity& identity,
+                                              std::span<const std::byte> payload) override {
+    if (identity.kind != EntryKind::cluster) return {};
+    return apply(payload);
+  }
+  Snapshot snapshot() const override;
+  std::uint64_t snapshot_bytes_max() const override;
+  std::size_t wants() override;
+
   // The next `cluster` entry. An unreadable one is an error: the host stops the group.
   std::expected<void, std::string_view> apply(std::span<const std::byte> payload);
 
@@ -132,6 +146,8 @@ class ClusterState {
     bool says_nothing() const { return !limits && low_water == TxnId(); }
   };
 
+  std::string_view take(std::span<const std::byte> bytes) override;
+  ClusterLoader& loader();
   void apply(const CreatePartitions& command);
   void apply(const Report& command);
   void apply(const ExpireMember& command);
@@ -153,6 +169,8 @@ class ClusterState {
   std::uint32_t forced_at_s_ = 0;
   std::uint64_t digest_ = 0;
   std::vector<Joined> joined_;
+  std::shared_ptr<ClusterLoader> loader_;  // while it is restored
+  bool restored_ = false;
 };
 
 }  // namespace reel::cluster

@@ -26,6 +26,32 @@ std::byte* add(std::vector<std::byte>& out, std::size_t bytes) {
 
 }  // namespace
 
+// ---- as a state machine
+
+LogState::Snapshot LogState::snapshot() const { return items_of(LogSaver(*this)); }
+std::uint64_t LogState::snapshot_bytes_max() const { return LogSaver(*this).bytes(); }
+std::size_t LogState::wants() { return restored_ ? 0 : loader().wants(); }
+void LogState::expect_base() { loader().expect_base(); }
+
+std::expected<void, std::string> LogState::restore(const Bytes& item) {
+  const bool is_header = !loader_ && !restored_;
+  if (is_header && item.size() == kHeaderBytes + kBaseBytes) expect_base();
+  return BuiltInMachine::restore(item);
+}
+
+LogLoader& LogState::loader() {
+  if (!loader_) loader_ = std::make_shared<LogLoader>(options_);
+  return *loader_;
+}
+
+std::string_view LogState::take(std::span<const std::byte> bytes) {
+  const std::string_view wrong = loader().take(bytes);
+  if (!wrong.empty() || loader_->wants() > 0) return wrong;
+  *this = loader_->finish();
+  restored_ = true;
+  return {};
+}
+
 // ---- writing
 
 LogSaver::LogSaver(const LogState& state)

@@ -37,12 +37,12 @@ class LogSaver {
 
   // Of all items together. O(1).
   std::uint64_t bytes() const;
-  bool has_base() const { return state_.base() != Base(); }
   bool done() const;
   // Appends the next item, 104 bytes at most. O(1). Requires !done().
   void write(std::vector<std::byte>& out);
 
  private:
+  bool has_base() const { return state_.base() != Base(); }
   void write_header(std::vector<std::byte>& out);
   void write_run(std::vector<std::byte>& out);
   void write_session(std::vector<std::byte>& out);

@@ -17,9 +17,11 @@
 
 #include <deque>
 #include <expected>
+#include <memory>
 #include <optional>
 #include <string_view>
 
+#include "node/built_in_machine.h"
 #include "node/log/locks.h"
 #include "node/log/record.h"
 #include "node/log/sessions.h"
@@ -34,15 +36,24 @@ struct LogOptions {
   std::uint64_t secret = 0;  // as in LockTable; of one life, and no part of the state
 };
 
-class LogState {
+class LogLoader;
+
+class LogState final : public node::BuiltInMachine {
  public:
   explicit LogState(const LogOptions& options = {})
-      : sessions_(options.sessions), locks_(options.lock_keys_max, options.secret) {}
+      : options_(options), sessions_(options.sessions), locks_(options.lock_keys_max, options.secret) {}
 
+  std::string name() const override { return "log 1"; }
   // Entries must come in order of index, starting behind `applied()`. An unreadable payload is an error: the
   // host stops the group.
   std::expected<void, std::string_view> apply(const EntryIdentity& identity,
-                                              std::span<const std::byte> payload);
+                                              std::span<const std::byte> payload) override;
+  Snapshot snapshot() const override;
+  std::uint64_t snapshot_bytes_max() const override;
+  std::expected<void, std::string> restore(const Bytes& item) override;
+  std::size_t wants() override;
+  // What is to be restored has a base: for whoever cuts it by wants(), before the first item.
+  void expect_base();
 
   Index applied() const { return applied_; }
   // What a client that draws a session now is to say of it (AppendCall::opened): applied(), unless the log has a base.
@@ -70,6 +81,8 @@ class LogState {
   friend class LogSaver;
   friend class LogLoader;
 
+  std::string_view take(std::span<const std::byte> bytes) override;
+  LogLoader& loader();
   void begin_at(const Base& base);
   [[nodiscard]] bool change_keys(const SectionView& section, TxnId first);
   // Microseconds since 1970 are more than any log has entries, and few enough for every program that reads JSON.
@@ -80,6 +93,9 @@ class LogState {
     TxnId first;
     std::uint64_t time;  // of `first`; both count up with each transaction of the entry
   };
+  LogOptions options_;
+  std::shared_ptr<LogLoader> loader_;  // while it is restored
+  bool restored_ = false;
   Index applied_;
   TxnId next_id_;
   std::uint64_t last_time_ = 0;

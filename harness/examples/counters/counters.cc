@@ -28,11 +28,11 @@ std::optional<std::pair<std::string_view, std::uint64_t>> parse(std::string_view
 }
 
 // Every node has one of them for each partition, all in the same state behind the same transaction.
-class Counters final : public reel::node::StateMachine {
+class Counters final : public reel::node::TransactionMachine {
  public:
   std::string name() const override { return "counters 1"; }
 
-  void apply(const reel::log::Transaction& transaction) override {
+  void apply_transaction(const reel::log::Transaction& transaction) override {
     const reel::Bytes data = reel::Bytes::unowned(transaction.record.data);
     if (const auto growth = parse(data.text())) counts_[std::string(growth->first)] += growth->second;
   }
