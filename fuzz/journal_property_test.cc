@@ -262,6 +262,7 @@ TEST(JournalProperty, AnyCrashImageRecoversToALegalPrefix) {
         Options options = small_options();
         options.identity_sectors = *rc::gen::element(2u, 3u, 5u, 12u, 40u);
         options.batches_in_flight_max = *rc::gen::inRange(1u, 7u);
+        options.eager_batches_max = *rc::gen::inRange(1u, 7u);
         options.batch_records_max = *rc::gen::element(1u, 2u, 48u);
         options.batch_bytes_max = *rc::gen::element(4096u, 40'000u);
         options.syncs_in_flight_max = *rc::gen::inRange(1u, 4u);

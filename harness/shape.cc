@@ -388,6 +388,7 @@ void draw_overload(Draw& draw, const SimulationOptions& options, Shape& shape) {
   journal::Options& journal = shape.node.journal;
   const journal::Options usual;
   journal.batches_in_flight_max = usual.batches_in_flight_max;
+  journal.eager_batches_max = usual.eager_batches_max;
   journal.syncs_in_flight_max = usual.syncs_in_flight_max;
   journal.batch_bytes_max = usual.batch_bytes_max;
   journal.batch_records_max = usual.batch_records_max;

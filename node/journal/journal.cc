@@ -19,6 +19,7 @@ std::optional<std::string> problem_with(const Options& options) {
   if (options.batches_in_flight_max < 1 || options.batches_in_flight_max > kBatchesInFlightMax) {
     return "batches_in_flight_max must be 1 to 16";
   }
+  if (options.eager_batches_max < 1) return "eager_batches_max must be at least 1";
   if (options.syncs_in_flight_max < 1 || options.syncs_in_flight_max > 4)
     return "syncs_in_flight_max must be 1 to 4";
   if (options.batch_records_max < 1 || options.batch_records_max > kIdentitiesPerSector) {
@@ -466,6 +467,8 @@ bool Journal::Impl::form(node::DiskQueue& out) {
   const bool ready = current_ + 1 < files_.size() && current().identities_used > 0;
   if (ready && REEL_BUGGIFY(options_.rare, "journal.rolls_early", next_batch_, current().sequence)) roll();
   const Plan next = plan();
+  const bool could_grow = next.records == queue_.size() && next.records < options_.batch_records_max;
+  if (could_grow && flights_.size() >= options_.eager_batches_max) return false;
   if (next.records > 0) {
     write_batch(next, out);
     return true;

@@ -49,7 +49,10 @@ struct Options {
   std::uint64_t file_bytes = 64u << 20;   // of files made from now on: [256 KiB, 1 GiB], whole sectors
   std::uint32_t identity_sectors = 2048;  // of each; the rest, less two headers, is the body zone
   REEL_KNOB(std::uint32_t, batches_in_flight_max, 4, 1, 8)  // [1, kBatchesInFlightMax]
-  REEL_KNOB(std::uint32_t, syncs_in_flight_max, 2, 1, 4)    // [1, 4]; three at once take twice as long as one
+  // At least 1. Behind so many in flight, a batch that has room for more waits: it would for a sync anyway, and each one costs an
+  // identity sector and a write.
+  REEL_KNOB(std::uint32_t, eager_batches_max, 2, 1, 8)
+  REEL_KNOB(std::uint32_t, syncs_in_flight_max, 2, 1, 4)  // [1, 4]; three at once take twice as long as one
   REEL_KNOB(std::uint32_t, batch_bytes_max, 4u << 20, 1u << 12, 1u << 18)  // of bodies, but always one record
   REEL_KNOB(std::uint32_t, batch_records_max, 48, 1, 48)                   // [1, kIdentitiesPerSector]
   // Zero-written files kept ready; 0: the journal waits at every roll.

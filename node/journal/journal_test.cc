@@ -103,6 +103,21 @@ TEST(Journal, TheWindowIsBounded) {
   EXPECT_LE(life.journal->syncs(), 5u);  // what had to wait travelled together
 }
 
+// Could each record of a stream cost an identity sector? Or a full batch wait, although the window has room?
+TEST(Journal, BehindTheFirstBatchesOnlyFullOnesLeave) {
+  Options options = small_options();
+  options.eager_batches_max = 2;
+  options.batch_records_max = 3;
+  Life life = fresh(options);
+  for (const std::size_t batches : {1u, 2u, 2u, 2u, 3u, 3u}) {
+    life.append(GroupId(1), 10);
+    life.pump();
+    EXPECT_EQ(pending(life, io::DiskVerb::write), 2 * batches);
+  }
+  life.settle();
+  EXPECT_EQ(life.journal->durable(), life.written.back().lsn);
+}
+
 // Could a batch exceed its limits, or a record that exceeds them alone never leave?
 TEST(Journal, BatchesRespectTheirLimits) {
   Options options = small_options();
@@ -563,6 +578,7 @@ TEST(Journal, OptionsAreChecked) {
   EXPECT_TRUE(refused([](Options& o) { o.file_bytes += 1; }));
   EXPECT_TRUE(refused([](Options& o) { o.identity_sectors = 1u << 20; }));
   EXPECT_TRUE(refused([](Options& o) { o.batches_in_flight_max = 17; }));
+  EXPECT_TRUE(refused([](Options& o) { o.eager_batches_max = 0; }));
   EXPECT_TRUE(refused([](Options& o) { o.batch_records_max = 49; }));
   EXPECT_TRUE(refused([](Options& o) { o.syncs_in_flight_max = 0; }));
   EXPECT_TRUE(refused([](Options& o) { o.manifest_pages = 0; }));

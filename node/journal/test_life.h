@@ -21,6 +21,7 @@ inline Options small_options() {
   Options options;
   options.file_bytes = kFileBytesMin;
   options.identity_sectors = 16;
+  options.eager_batches_max = kBatchesInFlightMax;  // so that few records fill the window
   options.hard_state_pages = 2;
   options.manifest_pages = 2;
   return options;
