@@ -264,12 +264,14 @@ class FailingDisks(Days):
         self.assertEqual(list(self.directory.glob("*.life-*")), [], "its directory was made anew")
 
     def test_transfers_that_end_early(self):
-        """A part could be taken for the whole."""
+        """A part could be taken for the whole, or many parts for a failure."""
         for node in self.cluster.nodes:
             self.cluster.be(node, "short")
         time.sleep(1)
         self.kill_and_start(self.follower)
         self.wait_until_well()
+        for node in self.cluster.nodes:
+            self.assertNotIn("stopped", self.words_of(node)[self.said[node]:])
 
 
 class FullDisks(Days):

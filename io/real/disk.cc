@@ -27,7 +27,7 @@ constexpr const char* kLockName = "LOCK";
 std::atomic<int> given_up{0};  // disks whose requests never ended
 // A node bounds its requests itself; far above every such bound this catches one that does not.
 constexpr std::size_t kRequestsMax = 65536;
-// EINTR, EAGAIN and transfers without progress, per request.
+// EINTR, EAGAIN and transfers without progress, in a row.
 constexpr std::uint32_t kRetriesMax = 1000;
 
 bool is_transfer(DiskVerb verb) {
@@ -72,13 +72,11 @@ int list_files(int directory, std::vector<io::FileEntry>& files) {
     ::close(copy);
     return error;
   }
-  errno = 0;
-  while (const dirent* entry = ::readdir(stream)) {
+  for (errno = 0; const dirent* entry = ::readdir(stream); errno = 0) {
     struct stat status{};
     if (std::strcmp(entry->d_name, kLockName) == 0) continue;
     if (::fstatat(directory, entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) continue;  // gone meanwhile
     if (S_ISREG(status.st_mode)) files.push_back({entry->d_name, static_cast<std::uint64_t>(status.st_size)});
-    errno = 0;
   }
   const int error = errno;
   ::closedir(stream);
@@ -537,6 +535,7 @@ void RealDisk::on_transfer(Transfer& transfer) {
   // A read that ends before the file's known size met a file cut short behind our back.
   if (moved == 0) return fail(DiskStatus::io_error);
   operation.done_bytes += whole_sectors(moved);
+  if (whole_sectors(moved) > 0) operation.retries = 0;
   if (moved < wanted) return again();
   if (operation.done_bytes < asked.length) return start_transfer(operation);
   io::DiskResult result;

@@ -312,6 +312,19 @@ TEST(RealDisk, KeepsItsContractOverShortAndInterruptedTransfers) {
   }
 }
 
+// A long request in small pieces could be taken for one that gets nowhere.
+TEST(RealDisk, GoesOnWhileThereIsProgress) {
+  RealWorld world(DiskEngineKind::automatic);
+  world.tamper([interrupts = false](const Transfer& transfer) mutable -> std::int64_t {
+    interrupts = !interrupts;
+    return interrupts ? -EINTR : std::min<std::int64_t>(transfer.result, io::kSectorBytes);
+  });
+  world.reopen();
+  Script script(world);
+  EXPECT_EQ(script.run(Script::create(io::FileId(1), "a", 1100 * io::kSectorBytes)).status,
+            io::DiskStatus::ok);
+}
+
 // A device that never makes progress could keep a request, and with it the node, for ever.
 TEST(RealDisk, GivesUpWithoutProgress) {
   RealWorld world(DiskEngineKind::automatic);
