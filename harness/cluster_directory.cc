@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -17,29 +18,32 @@
 namespace reel::harness {
 namespace {
 
-// Free ports, all different: each probe keeps its port until all are known.
-class FreePorts {
- public:
-  ~FreePorts() {
-    for (const int probe : probes_) close(probe);
-  }
-  std::uint32_t next() {
-    const int probe = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (probe >= 0) probes_.push_back(probe);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof address;
-    if (probe < 0 || bind(probe, reinterpret_cast<sockaddr*>(&address), size) != 0 ||
-        getsockname(probe, reinterpret_cast<sockaddr*>(&address), &size) != 0) {
-      refuse("the system has no free port on 127.0.0.1");
-    }
-    return ntohs(address.sin_port);
-  }
+// Whether a socket could be bound there. If it is to `stay`, it does so as long as the process.
+template <class Address>
+bool binds(int family, const Address& address, std::size_t size, bool stay) {
+  const int probe = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (probe < 0) return false;
+  const bool bound =
+      bind(probe, reinterpret_cast<const sockaddr*>(&address), static_cast<socklen_t>(size)) == 0;
+  if (!bound || !stay) close(probe);
+  return bound;
+}
 
- private:
-  std::vector<int> probes_;
-};
+// A port that stays free while its node is down: none of those that Linux gives to whoever connects (from 32768 on), and
+// claimed against other clusters by an abstract socket of its name, as in real_cluster.py.
+std::uint32_t claim_port() {
+  for (int attempt = 0; attempt < 100; ++attempt) {
+    const auto port = static_cast<std::uint16_t>(10000 + random_bits() % (32768 - 10000));
+    const sockaddr_in address{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+    sockaddr_un claim{AF_UNIX, {}};
+    const std::size_t name_size =
+        1 + fmt::format("reel-port-{}", port).copy(claim.sun_path + 1, sizeof claim.sun_path - 1);
+    if (binds(AF_UNIX, claim, sizeof claim.sun_family + name_size, true) &&
+        binds(AF_INET, address, sizeof address, false))
+      return port;
+  }
+  refuse("the system has no free port on 127.0.0.1");
+}
 
 io::ClusterId random_cluster() { return io::ClusterId((random_bits() >> 2) + 1); }
 
@@ -121,10 +125,9 @@ void make_cluster(const ClusterPlan& plan) {
   make_token_file(token_path(plan.directory));
   const io::ClusterId cluster = plan.cluster.value != 0 ? plan.cluster : random_cluster();
   std::vector<std::string> addresses;
-  FreePorts ports;
   for (std::uint32_t node = 1; node <= plan.nodes; ++node) {
     addresses.push_back("127.0.0.1:" +
-                        std::to_string(plan.first_port != 0 ? plan.first_port + node - 1 : ports.next()));
+                        std::to_string(plan.first_port != 0 ? plan.first_port + node - 1 : claim_port()));
   }
   make_data_directories(plan, cluster);
   write_configurations(plan, cluster, addresses);

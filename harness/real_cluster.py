@@ -57,7 +57,7 @@ class Port(int):
 
     def __init__(self, number):
         self.claim = socket.socket(socket.AF_UNIX)
-        self.claim.bind(f"\0reel-test-port-{number}")
+        self.claim.bind(f"\0reel-port-{number}")
 
     def __del__(self):
         self.claim.close()

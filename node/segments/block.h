@@ -74,8 +74,8 @@ class Decompressor {
   struct Free {
     void operator()(ZSTD_DCtx_s* context) const;
   };
-  std::unique_ptr<ZSTD_DCtx_s, Free>
-      context_;  // from the first compressed block on: most writers never see one
+  // From the first compressed block on: most writers never see one.
+  std::unique_ptr<ZSTD_DCtx_s, Free> context_;
 };
 // The stored bytes behind the head, and nothing else, with the checksum that the head gives them.
 [[nodiscard]] bool content_holds(const BlockHead& head, std::span<const std::byte> block);
