@@ -187,6 +187,7 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
   node->world_ = std::move(*world);
   node::DriverOptions options;
   options.node = config.options;
+  options.node.network_verifies = true;  // io/real/rpc_peer_messages.cc
   options.cluster = config.cluster;
   options.id = config.node;
   options.entropy = random_bits();

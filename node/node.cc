@@ -9,15 +9,16 @@ namespace reel::node {
 namespace {
 
 // Peer input is checked before the core sees it: entries must be what their identities say, and bounded.
-bool plausible(const PeerMessage& message) {
+bool plausible(const PeerMessage& message, bool verified) {
   const std::span<const Entry> entries = entries_of(message);
   if (entries.size() > kAppendEntriesMax) return false;
   for (const Entry& entry : entries) {
     const EntryIdentity& identity = entry.identity;
     if (identity.size > kEntryBytesMax || identity.kind > kEntryKindMax ||
-        entry.payload.size() != identity.size || io::checksum(entry.payload.span()) != identity.checksum) {
+        entry.payload.size() != identity.size) {
       return false;
     }
+    if (!verified && io::checksum(entry.payload.span()) != identity.checksum) return false;
   }
   return true;
 }
@@ -468,7 +469,7 @@ void Node::on_batch(const ReceivedParcel& received, Context& context) {
       if (context.out.wants_notes) context.out.notes.push_back(NoteMark{"node.partition_not_here_yet"});
       continue;
     }
-    if (group == nullptr || !plausible(message)) {
+    if (group == nullptr || !plausible(message, options_.network_verifies)) {
       ++refused_;
       if (context.out.wants_notes) context.out.notes.push_back(NoteMark{"node.refused_message"});
       continue;

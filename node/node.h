@@ -58,6 +58,9 @@ struct NodeOptions {
   // leader_balance.h; 0: leaders stay where elections put them.
   REEL_KNOB(io::Duration, balance_interval, io::seconds(1), io::milliseconds(100), io::seconds(5))
   Rares rare{};  // of all of the node, told apart by node, life and partition; none in production
+  // The network has compared each payload with its checksum, so the node does not do it again. Never in a simulation: there the
+  // second look is what judges the network.
+  bool network_verifies = false;
   std::string version = "0.1";
   LastStop last_stop;  // of an earlier life in the same process: status() tells it
 };

@@ -65,12 +65,12 @@ SegmentWriter::SegmentWriter(const Stamp& stamp, GroupId group, const Position& 
       file_(stamp, summary_of(group, begin), bound, options, successor) {}
 
 void SegmentWriter::add(const Entry& entry, const Transactions& transactions, node::DiskQueue& out) {
-  REEL_ASSERT(io::checksum(entry.payload.span()) == entry.identity.checksum);
   const std::size_t bytes = kEntryHeadBytes + entry.payload.size();
   if (!raw_.empty() && raw_.size() + bytes > block_bytes_) cut(out);
   if (raw_.empty()) raw_.reserve(std::max<std::size_t>(block_bytes_, bytes));
   end_ = behind(end_, entry.identity, transactions);
   pack_entry(entry, raw_);
+  REEL_ASSERT(io::checksum(std::span(raw_).last(entry.payload.size())) == entry.identity.checksum);
 }
 
 void SegmentWriter::cut(node::DiskQueue& out) {
