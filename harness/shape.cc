@@ -136,7 +136,8 @@ void draw_node(Draw& draw, node::NodeOptions& node) {
   node::GroupOptions& group = node.group;
   group.election_timeout = io::milliseconds(300);
   // Of each partition on each node, all of them in one process: no workload has so many keys.
-  group.cache_bytes = 4u << 20;
+  group.cache_bytes = 1u << 20;
+  group.read_cache_bytes = 1u << 20;
   group.log.lock_keys_max = 1u << 14;
   group.compactor.segment_bytes = 1u << 15;  // a short run fills some
   node.archive.cache_bytes = 1u << 20;

@@ -31,6 +31,32 @@ enum CrashPlace : std::uint32_t { kFate, kPattern, kBoundary, kSector, kDamage, 
 
 std::uint64_t sector_key(std::uint64_t serial, std::uint64_t sector) { return (serial << 20) | sector; }
 
+// What is written stays for long, and is mostly zeros: small records in whole sectors. Kept as it was written, a long run with
+// small entries would hold gigabytes.
+std::vector<Page> pages_of(const std::vector<io::Bytes>& parts, std::uint64_t bytes) {
+  std::vector<Page> pages;
+  if (!parts.empty()) pages.reserve(bytes / io::kSectorBytes);
+  for (const io::Bytes& part : parts) {
+    for (std::size_t at = 0; at < part.size(); at += io::kSectorBytes) {
+      Page& page = pages.emplace_back(packed(part.span().subspan(at, io::kSectorBytes)));
+      if (page.empty()) page = part.slice(at, io::kSectorBytes);
+      if (page.size() == 1) page = {};  // all zeros
+    }
+  }
+  return pages;
+}
+
+std::uint64_t digest_of(const io::DiskRequest& request, const std::vector<Page>& pages) {
+  io::Hasher hasher;
+  hasher.add((static_cast<std::uint64_t>(request.verb) << 32) | request.file.value);
+  hasher.add(request.op.value).add(request.offset).add(request.length);
+  if (!request.name.empty()) hasher.add(std::as_bytes(std::span(request.name)));
+  if (!request.new_name.empty()) hasher.add(std::as_bytes(std::span(request.new_name)));
+  if (request.sparse) hasher.add(std::uint64_t{1});
+  for (const Page& page : pages) hasher.add(page.span());
+  return hasher.value();
+}
+
 }  // namespace
 
 // ---- life of an operation ---------------------------------------------------------------------------------
@@ -44,7 +70,8 @@ Disk::Submitted Disk::submit(io::DiskRequest request, io::Instant now) {
   }
   check_contract(request, inode);
   Submitted submitted;
-  submitted.digest = digest_of(request);
+  std::vector<Page> pages = pages_of(std::exchange(request.data, {}), request.length);
+  submitted.digest = digest_of(request, pages);
   submitted.done = completion_time(request, now);
   if (free_pending_.empty()) {
     free_pending_.push_back(static_cast<std::uint32_t>(pending_.size()));
@@ -54,6 +81,7 @@ Disk::Submitted Disk::submit(io::DiskRequest request, io::Instant now) {
   free_pending_.pop_back();
   Pending& pending = pending_[submitted.slot];
   pending.request = std::move(request);
+  pending.pages = std::move(pages);
   pending.inode = inode;
   pending.serial = submissions_++;
   pending.covered = completions_;
@@ -110,7 +138,6 @@ io::DiskResult Disk::complete(std::uint32_t slot) {
 
 io::DiskResult Disk::finished(std::uint32_t slot, io::DiskResult result) {
   pending_[slot].live = false;
-  pending_[slot].request = {};
   free_pending_.push_back(slot);
   --in_flight_;
   return result;
@@ -148,17 +175,6 @@ void Disk::check_contract(const io::DiskRequest& request, Inode inode) const {
                        other.request.offset + other.request.length <= request.offset;
     REEL_CHECK(apart && "overlapping disk operations in flight");
   }
-}
-
-std::uint64_t Disk::digest_of(const io::DiskRequest& request) const {
-  io::Hasher hasher;
-  hasher.add((static_cast<std::uint64_t>(request.verb) << 32) | request.file.value);
-  hasher.add(request.op.value).add(request.offset).add(request.length);
-  if (!request.name.empty()) hasher.add(std::as_bytes(std::span(request.name)));
-  if (!request.new_name.empty()) hasher.add(std::as_bytes(std::span(request.new_name)));
-  if (request.sparse) hasher.add(std::uint64_t{1});
-  for (const io::Bytes& part : request.data) hasher.add(part.span());
-  return hasher.value();
 }
 
 io::Instant Disk::completion_time(const io::DiskRequest& request, io::Instant now) {
@@ -323,17 +339,6 @@ void Disk::close(io::FileId file) {
 
 // ---- content ----------------------------------------------------------------------------------------------
 
-std::vector<Page> Disk::pages_of(const io::DiskRequest& request) {
-  std::vector<Page> pages;
-  pages.reserve(request.length / io::kSectorBytes);
-  for (const io::Bytes& part : request.data) {
-    for (std::size_t at = 0; at < part.size(); at += io::kSectorBytes) {
-      pages.push_back(part.slice(at, io::kSectorBytes));
-    }
-  }
-  return pages;
-}
-
 io::DiskStatus Disk::read(const Pending& pending, io::DiskResult& result) {
   const io::DiskRequest& request = pending.request;
   File& file = inodes_[pending.inode];
@@ -348,7 +353,9 @@ io::DiskStatus Disk::read(const Pending& pending, io::DiskResult& result) {
   }
   io::Buffer buffer = io::Buffer::allocate(request.length);
   for (std::uint64_t i = 0; i < count; ++i) {
-    unpack(file.visible[first + i], buffer.data() + i * io::kSectorBytes);
+    const Page& page = file.visible[first + i];
+    unpack(page, buffer.data() + i * io::kSectorBytes);
+    read_.add(page.span());
   }
   if (misread_) [[unlikely]]
     misread(pending, buffer);
@@ -358,10 +365,10 @@ io::DiskStatus Disk::read(const Pending& pending, io::DiskResult& result) {
   return io::DiskStatus::ok;
 }
 
-void Disk::write(const Pending& pending, bool acknowledged) {
+void Disk::write(Pending& pending, bool acknowledged) {
   File& file = inodes_[pending.inode];
   VolatileWrite write{.first_page = pending.request.offset / io::kSectorBytes,
-                      .pages = pages_of(pending.request),
+                      .pages = std::move(pending.pages),
                       .serial = pending.serial,
                       .completed = completions_,
                       .acknowledged = acknowledged};
@@ -393,27 +400,10 @@ void Disk::make_durable(File& file, const VolatileWrite& write) {
   apply(file.durable, write);
 }
 
-// What is durable stays for long, and is mostly zeros: small records in whole sectors. Kept as it was written, a long run with
-// small entries would hold gigabytes.
-void Disk::compact(File& file, const VolatileWrite& write) {
-  for (std::size_t i = 0; i < write.pages.size(); ++i) {
-    const Page& page = write.pages[i];
-    const std::uint64_t at = write.first_page + i;
-    if (at >= file.durable.size() || page.size() < io::kSectorBytes) continue;
-    Page small = packed(page.span());
-    if (small.empty()) continue;
-    if (small.size() == 1) small = {};  // all zeros
-    if (file.durable[at].data() == page.data()) file.durable.set(at, small);
-    if (at < file.visible.size() && file.visible[at].data() == page.data()) file.visible.set(at, small);
-  }
-}
-
 void Disk::sync(File& file, std::uint64_t covered) {
   std::size_t count = 0;
   while (count < file.writes.size() && file.writes[count].completed <= covered) {
-    make_durable(file, file.writes[count]);
-    compact(file, file.writes[count]);
-    ++count;
+    make_durable(file, file.writes[count++]);
   }
   file.writes.erase(file.writes.begin(), file.writes.begin() + static_cast<std::ptrdiff_t>(count));
   if (file.created <= covered) file.size_volatile = false;
@@ -491,7 +481,6 @@ void Disk::crash_in_flight(const DiskCrash& how) {
       }
     }
     pending.live = false;
-    pending.request = {};
     free_pending_.push_back(slot);
   }
   in_flight_ = 0;

@@ -1,7 +1,6 @@
 // The disk of one machine: files in memory that survive crashes. Per file there is what reads see (the
-// cache), what is durable, and the ordered list of volatile operations between the two. Pages are slices of
-// the written buffers, so a write copies nothing, and pages that were never written are zeros that take no
-// memory.
+// cache), what is durable, and the ordered list of volatile operations between the two. Full pages are slices of
+// the written buffers, others are kept without their zeros (packed_page.h), and pages of zeros take no memory.
 //
 // A crash draws the fate of every volatile operation and of every operation in flight
 // (reference/simulation.md §6.4). The contract of io/ports/disk.h is asserted: overlap, alignment, unknown
@@ -23,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "io/ports/checksum.h"
 #include "io/ports/disk.h"
 #include "io/ports/time.h"
 #include "sim/decisions.h"
@@ -151,6 +151,8 @@ class Disk {
   // Sectors of the durable file of this name, 0 if there is none; and the content of one, without the zeros at its end.
   std::uint64_t durable_pages(const std::string& name) const;
   [[nodiscard]] io::Bytes durable_page(const DiskSector& sector) const;
+  // Of all sectors that were read so far, as they are kept: their zeros cost nothing.
+  std::uint64_t read_digest() const { return read_.value(); }
   std::size_t in_flight() const { return in_flight_; }
   std::size_t volatile_operations() const;
   // 4 KiB pages that hold memory, in both images; a page that is in both counts twice.
@@ -191,7 +193,8 @@ class Disk {
     bool acknowledged = true;
   };
   struct Pending {
-    io::DiskRequest request;
+    io::DiskRequest request;  // without its data
+    std::vector<Page> pages;  // of a write
     Inode inode = kNoInode;
     std::uint64_t serial = 0;
     std::uint64_t covered = 0;  // completions that had happened at submission: what a sync covers
@@ -199,7 +202,6 @@ class Disk {
   };
   enum class Fate : std::uint8_t { applied, lost, partial };
 
-  std::uint64_t digest_of(const io::DiskRequest& request) const;
   io::Instant completion_time(const io::DiskRequest& request, io::Instant now);
   void check_contract(const io::DiskRequest& request, Inode inode) const;
   Inode inode_of(io::FileId file) const;
@@ -235,7 +237,7 @@ class Disk {
   bool has_room(const Pending& write) const;
   void close(io::FileId file);
   io::DiskStatus read(const Pending& pending, io::DiskResult& result);
-  void write(const Pending& pending, bool acknowledged);
+  void write(Pending& pending, bool acknowledged);
   void sync(File& file, std::uint64_t covered);
   void sync_directory(std::uint64_t covered);
 
@@ -249,14 +251,12 @@ class Disk {
   void lose_what_was_confirmed();
   static void apply(Pages& image, const VolatileWrite& write);
   static void make_durable(File& file, const VolatileWrite& write);
-  static void compact(File& file, const VolatileWrite& write);
   void tear(VolatileWrite& write, const Pages& image, bool cached);
   Page damaged(const Page& before, const Page& after, std::uint64_t key);
   std::uint64_t draw(Choice kind, std::uint32_t place, std::uint64_t counter, std::uint64_t bound) {
     return decisions_.below({kind, place, machine_, counter}, bound);
   }
   static std::vector<std::byte> content_of(const Pages& pages);
-  static std::vector<Page> pages_of(const io::DiskRequest& request);
 
   DiskOptions options_;
   Decisions& decisions_;
@@ -274,6 +274,7 @@ class Disk {
   std::size_t in_flight_ = 0;
   std::uint64_t submissions_ = 0;
   std::uint64_t completions_ = 0;
+  io::Hasher read_;
   io::Duration extra_mean_;
   bool extra_fired_ = false;
   bool stall_fired_ = false;

@@ -96,7 +96,7 @@ void Disk::fail_write(const Pending& pending) {
   if (arrived == 0) return;
   File& file = inodes_[pending.inode];
   VolatileWrite part{.first_page = pending.request.offset / io::kSectorBytes,
-                     .pages = pages_of(pending.request),
+                     .pages = pending.pages,
                      .serial = pending.serial,
                      .completed = completions_,
                      .acknowledged = true};
@@ -139,6 +139,7 @@ void Disk::misread(const Pending& pending, io::Buffer& buffer) {
   if (pending.inode != misread_->inode || !covers) return;
   std::byte* const at = buffer.data() + (offset - request.offset);
   unpack(misread_->shows, at);
+  read_.add(misread_->page).add(misread_->shows.span());
   fired(misread_->kind);
   misread_.reset();
 }

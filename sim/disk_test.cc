@@ -92,6 +92,24 @@ struct Bench {
   std::uint64_t op = 0;
 };
 
+TEST(Disk, DigestsTellEveryByte) {
+  // Sectors are digested without their zeros: two runs could write or read different things, and have one chain.
+  std::set<std::uint64_t> written;
+  std::set<std::uint64_t> read;
+  for (std::size_t at = 0; at < 2 * kSectorBytes; ++at) {
+    io::Buffer buffer = io::Buffer::allocate(2 * kSectorBytes);
+    std::memset(buffer.data(), 0, buffer.size());
+    buffer.data()[at] = std::byte{1};
+    Bench bench;
+    bench.durable_file(2);
+    const Disk::Submitted write = bench.submit(Bench::write_of(0, std::move(buffer).freeze()));
+    ASSERT_EQ(bench.disk.complete(write.slot).status, DiskStatus::ok);
+    ASSERT_EQ(bench.read(0, 2).data.data()[at], std::byte{1});
+    ASSERT_TRUE(written.insert(write.digest).second) << at;
+    ASSERT_TRUE(read.insert(bench.disk.read_digest()).second) << at;
+  }
+}
+
 TEST(Disk, FilesAreZerosThenWhatWasWritten) {
   // A new file could show foreign bytes, or a read could miss a completed write.
   Bench bench;

@@ -25,13 +25,13 @@ struct AssertionFailure {
   throw AssertionFailure{text, file, line};
 }
 
-std::uint64_t digest_of(const io::DiskResult& result) {
+std::uint64_t digest_of(const io::DiskResult& result, const Disk& disk) {
   io::Hasher hasher;
   hasher.add(result.op.value)
       .add((static_cast<std::uint64_t>(result.verb) << 40) |
            (static_cast<std::uint64_t>(result.status) << 32) | result.file.value);
   hasher.add(result.size);
-  if (!result.data.empty()) hasher.add(result.data.span());
+  if (!result.data.empty()) hasher.add(result.data.size()).add(disk.read_digest());
   for (const io::FileEntry& entry : result.files) {
     hasher.add(std::as_bytes(std::span(entry.name))).add(entry.size);
   }
@@ -580,7 +580,7 @@ bool World::deliver_disk(Machine& machine, EventSlot slot) {
     return true;
   }
   io::DiskResult result = machine.disk.complete(static_cast<std::uint32_t>(event.a));
-  enter(machine, EventKind::disk, digest_of(result),
+  enter(machine, EventKind::disk, digest_of(result, machine.disk),
         [&result](io::Host& host) { host.on_disk(std::move(result)); });
   return false;
 }

@@ -18,7 +18,7 @@ namespace {
 using io::NodeId;
 
 constexpr std::uint64_t kGoldenEvents = 5144;
-constexpr std::uint64_t kGoldenChain = 393353494964880502ull;
+constexpr std::uint64_t kGoldenChain = 8753919110226115032ull;
 
 struct Outcome {
   std::uint64_t chain = 0;
