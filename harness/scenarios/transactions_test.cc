@@ -139,10 +139,11 @@ TEST(Scenarios, Waltz3NothingIsLeftOfARequestThatNeverCommitted) {
     bool back = false;
     // Each has an entry of its own in the old leader's log: more than the others append meanwhile.
     for (int i = 0; i < kPending; ++i) {
-      cluster.start([&](Client& client) {
+      cluster.start([&, i](Client& client) {
         ASSERT_TRUE(client.append({.data = "before"}).has_value());
         ++asked;
         wait_for(client, [&] { return first != 0; });
+        client.sleep(io::milliseconds(5) * i);  // what comes at once shares an entry
         const auto unknown =
             client.append({.data = "pending", .append_locks = {"key"}}, 0, io::milliseconds(1));
         ASSERT_FALSE(unknown.has_value());
