@@ -543,7 +543,14 @@ void Simulation::heal_and_settle() {
   const io::Instant limit = std::min(bound, stop_at_.value_or(bound));
   const auto waiting = [this] { return !clients_done() || !core_agrees(); };
   bool done = advance_while(waiting, limit);
-  if (!done && !over() && bounded && waits_for_the_silent()) done = widen_core(healed, waiting);
+  // A log client insists on its read: it gets no further while only the silent have that history whole.
+  const auto reads_what_is_lost = [this](const auto& memory) {
+    return memory->answered + memory->lost < memory->operations && core_agrees() &&
+           is_lost_in_core(LogClientPlan().group, memory->position);
+  };
+  if (!done && !over() && bounded &&
+      (waits_for_the_silent() || std::ranges::any_of(log_memories_, reads_what_is_lost)))
+    done = widen_core(healed, waiting);
   settled_ = done;
   // Crashes alone leave nothing that all voters together could not decide.
   const auto bookings = ledger_.bookings();
