@@ -1473,6 +1473,26 @@ class Clusters(Contract):
         self.assertTrue(cluster.read(1) == lines)
         self.refused(FINDING, "holds no node's data", "disk", "repair", self.directory)
 
+    def test_a_stop_between_two_seals_is_no_damage(self):
+        """An operator who hears of damage after a clean stop replaces a disk that is sound."""
+        cluster = self.cluster(nodes=1, settings="segment_mib = 1\n")
+        draw = random.Random(5)
+        lines = [draw.randbytes(5000).hex().encode() for _ in range(400)]
+        cluster.append(lines, "--outstanding", 16)
+        cluster.wait_until("a segment", lambda s: s and s[1]["partitions"][0]["history_bytes"] > 0)
+        cluster.terminate(1)
+        directory = cluster.data_of(1)
+        segment = min(directory.glob("segment-*"))
+        whole = segment.read_bytes()
+        segment.write_bytes(bytes(4096) + whole[4096:])
+        stopped = digest_of(directory)
+        self.succeeds("disk", "verify", directory)
+        self.assertEqual(self.succeeds("disk", "repair", directory), b"the node starts, and nothing is damaged\n")
+        self.assertEqual(digest_of(directory), stopped)
+        cluster.start(1)
+        self.assertTrue(cluster.read() == lines)
+        self.assertTrue(segment.read_bytes() == whole)
+
     def test_exactly_once_although_leaders_die(self):
         """A repeated call that commits twice, or a lost one, is what a log must never do."""
         cluster = self.cluster()

@@ -63,10 +63,10 @@ class Inspection {
       return;
     }
     const bool being_sealed = !first && first.error() == segments::DecodeError::empty;
-    if (!being_sealed && (!first || !last))
-      add("one of its two seals is damaged", std::nullopt, Index(), Index());
     SealedFile sealed{first ? *first : *last, {}};
     sealed.seal.offset = 0;
+    sealed.seal_is_damaged = !being_sealed && (!first || !last);
+    if (sealed.seal_is_damaged) add("one of its two seals is damaged", std::nullopt, Index(), Index());
     read_blocks(file, sealed);
     found_.files.push_back(std::move(sealed));
   }

@@ -33,6 +33,7 @@ struct SealedFile {
   segments::Seal seal;
   std::vector<segments::BlockPlace> blocks;  // none if the index is damaged, and blocks, too
   bool index_is_damaged = false;             // then `blocks` are as they say themselves
+  bool seal_is_damaged = false;              // one of the two; a first one that is not written yet is not
 };
 
 struct SealedDirectory {

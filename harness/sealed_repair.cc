@@ -76,6 +76,7 @@ std::expected<std::vector<SealedRepair>, std::string> repair_sealed_files(const 
       if (!written) return std::unexpected(written.error());
       repairs.push_back({name, "its index was damaged: written again from its blocks"});
     }
+    if (!file.seal_is_damaged) continue;
     for (const std::uint64_t at : {file.seal.last_sector(), std::uint64_t{0}}) {
       const auto written = write_seal(path.string(), file.seal, at, dry);
       if (!written) return std::unexpected(written.error());
