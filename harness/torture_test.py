@@ -748,6 +748,8 @@ class Campaign:
             self.refused += some.refused
             self.hits.update(some.hits)
             self.due.update(some.due)
+            if number % 50 == 49:  # thousands of damages take most of an hour
+                say(f"{self.refused + self.healed} damages after {time.monotonic() - self.started:.0f} s")
 
     def check_reach(self):
         """What was drawn proves something."""
