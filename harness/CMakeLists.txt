@@ -81,6 +81,12 @@ if(REEL_REAL)
                       command/feed_output.cc command/lookup.cc command/node.cc command/node_readmit.cc command/resolve.cc
                       command/status.cc command/submit.cc command/up.cc)
   target_link_libraries(reel PRIVATE reel_allocator reel_backup reel_serving reel_submission_line reel_history reel_bench reel_real_programs nlohmann_json::nlohmann_json)
+  # Its nodes call it in place of io::checksum(span) and of liburing.
+  set(checksum_symbol _ZN4reel2io8checksumESt4spanIKSt4byteLm18446744073709551615EE)
+  add_executable(integrity_benchmark bench/integrity_benchmark.cc)
+  target_compile_definitions(integrity_benchmark PRIVATE REEL_CHECKSUM_SYMBOL="${checksum_symbol}")
+  target_link_options(integrity_benchmark PRIVATE LINKER:--wrap=${checksum_symbol} LINKER:--wrap=io_uring_submit)
+  target_link_libraries(integrity_benchmark PRIVATE reel_allocator reel_serving reel_bench nlohmann_json::nlohmann_json)
   add_library(reel_sealed_files STATIC journal_files.cc lost_entries.cc sealed_files.cc sealed_repair.cc
                                        stored_transactions.cc)
   target_link_libraries(reel_sealed_files PUBLIC reel_segments reel_real_node)

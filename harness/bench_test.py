@@ -37,7 +37,12 @@ class Bench(unittest.TestCase):
         self.addCleanup(workspace.__exit__)
 
     def run_bench(self, *arguments):
-        done = subprocess.run([REEL, "bench", *arguments, "--json"], capture_output=True, text=True, timeout=300)
+        return self.figures_of(REEL, "bench", *arguments)
+
+    def figures_of(self, *command):
+        done = subprocess.run([*command, "--json"], capture_output=True, text=True, timeout=300)
+        if done.returncode != 0 and "io_uring is not available" in done.stderr and command[0] != REEL:
+            self.skipTest(done.stderr)  # `reel` does without
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertEqual(done.stdout.count("\n"), 1, done.stdout)
         return json.loads(done.stdout)
@@ -208,6 +213,15 @@ class Bench(unittest.TestCase):
         while processes_of(self.directory) and time.monotonic() < until:
             time.sleep(0.05)
         self.assertEqual(processes_of(self.directory), [])
+
+    def test_integrity(self):
+        """Nodes that leave nothing out in their turns without identities would make these look free: then it refuses."""
+        figures = self.figures_of(REEL.with_name("integrity_benchmark"), "--seconds", "6", "--outstanding", "256",
+                                  "--dir", str(self.directory))
+        self.assertGreater(figures["pairs"], 0)
+        self.assertGreater(figures["error_percent"], 0)
+        self.assertAlmostEqual(figures["cost_percent"], 100 * (1 - figures["tps"] / figures["unprotected_tps"]), delta=1)
+        self.nothing_is_left()
 
     def test_an_interrupted_benchmark_cleans_up(self):
         """Gigabytes of a run that nobody waited for would fill the disk."""

@@ -75,6 +75,7 @@ void Load::take(const CommittedRun& run, io::Instant now) {
   report_.answered += run.count;
   if (phase_ != Phase::measuring) return;
   report_.transactions += run.count;
+  if (options_.answered) options_.answered(now, run.count);
   for (std::uint32_t i = 0; i < run.count; ++i) {
     report_.latencies.add((now - submitted_at_[(run.first + i).value % submitted_at_.size()]).ns);
   }

@@ -23,6 +23,8 @@ struct LoadOptions {
   io::Duration warm_up = io::seconds(1);  // behind the first answer; not measured
   io::Duration duration = io::seconds(10);
   std::uint64_t transactions_max = UINT64_MAX;  // ends earlier when so many are answered
+  // If there is one, it hears of each answer while measuring.
+  std::function<void(io::Instant time, std::uint32_t transactions)> answered;
 };
 
 struct LoadReport {

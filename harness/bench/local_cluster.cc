@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 
 #include "harness/bench/cluster_status.h"
 #include "harness/bench/figures.h"
@@ -34,6 +35,10 @@ bool accepts(const std::string& address) {
   const bool accepted = connect(probe, reinterpret_cast<sockaddr*>(&to), sizeof to) == 0;
   close(probe);
   return accepted;
+}
+
+std::string log_path(const std::string& directory, std::uint32_t node) {
+  return directory + "/node" + std::to_string(node) + ".log";
 }
 
 }  // namespace
@@ -80,8 +85,7 @@ void LocalCluster::start(std::uint32_t node) {
   if (kind_ != ClusterKind::replicas)
     arguments = {"bench", kind_ == ClusterKind::floor ? "floor-node" : "unpacked-node"};
   arguments.insert(arguments.end(), {"--config", config_path(directory_, node)});
-  children_[node - 1] =
-      std::make_unique<Child>(arguments, directory_ + "/node" + std::to_string(node) + ".log");
+  children_[node - 1] = std::make_unique<Child>(arguments, log_path(directory_, node));
 }
 
 void LocalCluster::kill(std::uint32_t node) { children_[node - 1]->kill(); }
@@ -117,6 +121,14 @@ NodeConfig LocalCluster::config(std::uint32_t node) const {
   return read_node_config(config_path(directory_, node));
 }
 bool LocalCluster::listens(std::uint32_t node) const { return accepts(addresses_[node - 1]); }
+
+bool LocalCluster::has_said(std::uint32_t node, std::string_view line) const {
+  std::ifstream log(log_path(directory_, node));
+  for (std::string said; std::getline(log, said);) {
+    if (said == line) return true;
+  }
+  return false;
+}
 
 std::int64_t LocalCluster::cpu_ns(std::uint32_t node) const { return cpu_ns_of(children_[node - 1]->id()); }
 std::vector<std::int64_t> LocalCluster::cpu_ns_of_each() const {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "harness/bench/process.h"
@@ -54,6 +55,8 @@ class LocalCluster {
   [[nodiscard]] NodeConfig config(std::uint32_t node) const;
   // Whether it accepts connections.
   [[nodiscard]] bool listens(std::uint32_t node) const;
+  // Whether its output has this line.
+  [[nodiscard]] bool has_said(std::uint32_t node, std::string_view line) const;
 
   // Refuses (CommandError), with a node's own last words, if it has ended by itself.
   void check() const;
