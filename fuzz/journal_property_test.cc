@@ -244,8 +244,7 @@ class History {
 
 constexpr int kHistories = 8'000;
 constexpr int kStepsMax = 250;
-constexpr std::uint64_t kSeed =
-    1;  // its 2,943rd history gave an entry back that a truncation had taken, but not for good
+constexpr std::uint64_t kSeed = 1;
 
 // Could any crash image recover to something that was never the log, or to less than was acknowledged?
 TEST(JournalProperty, AnyCrashImageRecoversToALegalPrefix) {

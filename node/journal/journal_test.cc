@@ -410,6 +410,30 @@ TEST(Journal, GivesBackWhatNobodyNeeds) {
   }
 }
 
+// Could a file go because a truncation took its entries, and a crash take that truncation back?
+TEST(Journal, AFileStaysUntilTheTruncationThatFreesItIsDurable) {
+  Life life = fresh();
+  const GroupId group(1);
+  while (life.journal->zone_behind(0)->identities < life.options.identity_sectors) {
+    life.append(group, 10);
+    life.settle();
+  }
+  const Logs acknowledged = life.logs;
+  life.truncate(group, Index(1));
+  life.append(group, 10);
+  life.pump();
+  ASSERT_EQ(life.journal->current_file(), 2u);
+  ASSERT_EQ(pending(life, io::DiskVerb::write), 2u);
+  // Everything ends but the two writes of that batch, which were asked for first.
+  for (; life.disk.pending() > 2; life.pump()) life.finish(2);
+  const std::vector all_lost(life.disk.units().size(), TestDisk::Fate::lost);
+  const Life next(life.disk.crash(all_lost), life.options, 2, marks_of(life));
+  ASSERT_FALSE(next.error.has_value()) << next.error->text;
+  EXPECT_EQ(next.logs, acknowledged);
+  life.settle();
+  EXPECT_EQ(life.journal->first_file(), 2u);
+}
+
 // Could the superblock rot while a node is up, until the next life looks for files that were given back?
 TEST(Journal, ASuperblockThatRotsIsWrittenAnew) {
   Life first = fresh(small_files(0));
