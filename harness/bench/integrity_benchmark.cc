@@ -7,7 +7,6 @@
 #include <fmt/core.h>
 #include <liburing.h>
 
-#include <array>
 #include <cmath>
 #include <cstring>
 #include <map>
@@ -31,13 +30,13 @@ constexpr io::Duration kTurn = io::milliseconds(50);
 constexpr io::Duration kCarriedOver = io::milliseconds(15);
 // Of anything longer, only so much goes into its checksum.
 constexpr std::size_t kHeadBytes = 256;
-constexpr std::uint32_t kOutstandingMax = log::kSessionWindow / 2;
 constexpr std::string_view kIdentityMagic = "REELIDNT";  // node/journal/FORMAT.md
 constexpr std::string_view kLeftOut = "identities are left out";
 
 std::int64_t pair_at(io::Instant time) { return time.ns / kTurn.ns / 2; }
 
-// One turn of each pair is. Which one is drawn, or whatever a node does regularly could fall on the same kind each time.
+// Of each pair of turns one has identities and checksums. Which one is drawn, or whatever a node does regularly could fall on the
+// same kind each time.
 bool is_protected(io::Instant time) {
   const std::uint64_t first = io::keyed_hash(0, {static_cast<std::uint64_t>(pair_at(time))});
   return (first + static_cast<std::uint64_t>(time.ns / kTurn.ns)) % 2 == 0;
@@ -194,8 +193,7 @@ int main(int argc, char** argv) {
       ->capture_default_str();
   app.add_option("--seconds", flags.seconds, "of both kinds together")->capture_default_str();
   add_json_flag(app, flags.json);
-  std::string config;
-  app.add_subcommand("node")->group("")->add_option("--config", config)->required();  // hidden
-  Run run = [&] { return config.empty() ? run_benchmark(flags) : run_node(config); };
+  Run run = [&] { return run_benchmark(flags); };
+  add_bench_node(app, run, "node", run_node);
   return run_command_line(app, run, argc, argv);
 }

@@ -39,7 +39,7 @@ struct BenchFlags : ClusterFlags {
   void check() const {
     check_nodes();
     check_size();
-    check_bounds("--outstanding", outstanding, 1, log::kSessionWindow / 2);
+    check_bounds("--outstanding", outstanding, 1, kOutstandingMax);
     check_bounds("--seconds", seconds, 0.1, 86'400);
     check_bounds("--log-mib", log_mib, 1, 1u << 16);
   }
@@ -195,7 +195,7 @@ Exit run_append(const BenchFlags& flags) {
     static_cast<ClusterFlags&>(many) = flags;
     many.clients = flags.clients;
     // In an open loop what is outstanding is for the cluster to decide, within a session's window.
-    many.outstanding = flags.rate != 0 ? log::kSessionWindow / 2 : flags.outstanding;
+    many.outstanding = flags.rate != 0 ? kOutstandingMax : flags.outstanding;
     many.rate = flags.rate;
     many.seconds = flags.seconds;
     return run_append_of_many(many);
@@ -484,15 +484,6 @@ void add_bench(CLI::App& app, Run& run) {
   add_sim_bench(*bench, run);
   add_bench_check(*bench, run);
   add_bench_node(*bench, run, "floor-node", run_floor_node);
-}
-
-void add_bench_node(CLI::App& bench, Run& run, const std::string& name,
-                    Exit (*serve)(const std::string& config)) {
-  CLI::App* node = bench.add_subcommand(name, "One process of a benchmark");
-  node->group("");  // hidden
-  auto config = std::make_shared<std::string>();
-  node->add_option("--config", *config, "its configuration")->required();
-  node->callback([config, serve, &run] { run = [config, serve] { return serve(*config); }; });
 }
 
 }  // namespace reel::harness

@@ -109,7 +109,7 @@ CaughtUp measure_idle(real::Loop& loop, LocalCluster& cluster) {
 OpenLoadOptions load_of(const CatchUpFlags& flags) {
   OpenLoadOptions load;
   load.clients = flags.clients;
-  load.outstanding = log::kSessionWindow / 2;
+  load.outstanding = kOutstandingMax;
   load.size = flags.size;
   load.all_new = true;
   load.duration = duration_of(kLoadSeconds);

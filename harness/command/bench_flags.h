@@ -8,9 +8,13 @@
 #include <string>
 
 #include "harness/refusal.h"
+#include "node/log/sessions.h"
 #include "node/types.h"
 
 namespace reel::harness {
+
+// Transactions of one session without an answer at once.
+inline constexpr std::uint32_t kOutstandingMax = log::kSessionWindow / 2;
 
 // `why`: behind the bounds, like ": the others have to serve".
 inline void check_bounds(const char* option, double value, double least, double most, const char* why = "") {

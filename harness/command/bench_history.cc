@@ -29,7 +29,7 @@ struct HistoryFlags : ClusterFlags {
   void check() const {
     check_nodes();
     check_size();
-    check_bounds("--outstanding", outstanding, 1, log::kSessionWindow / 2);
+    check_bounds("--outstanding", outstanding, 1, kOutstandingMax);
     check_bounds("--seconds", seconds, 0.5, 86'400);
   }
 };

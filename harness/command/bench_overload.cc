@@ -13,7 +13,6 @@
 #include "harness/command/command.h"
 #include "harness/insistent_call.h"
 #include "harness/progress.h"
-#include "node/log/sessions.h"
 
 namespace reel::harness {
 namespace {
@@ -24,7 +23,7 @@ void check(const OverloadFlags& flags) {
   flags.check_nodes();
   flags.check_size();
   check_bounds("--clients", flags.clients, 1, 1000);
-  check_bounds("--outstanding", flags.outstanding, 1, log::kSessionWindow / 2);
+  check_bounds("--outstanding", flags.outstanding, 1, kOutstandingMax);
   check_bounds("--rate", flags.rate, 0, 1e8);
   check_bounds("--seconds", flags.seconds, 0.1, 86'400);
   check_bounds("--times", flags.times, 1, 100);

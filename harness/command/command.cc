@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <cstring>
 #include <exception>
+#include <memory>
 #include <string_view>
 
 namespace reel::harness {
@@ -81,6 +82,15 @@ std::string what_is_wrong(const CLI::ParseError& error, const Reached& reached) 
 
 std::uint32_t processes_of(std::uint32_t jobs) {
   return jobs != 0 ? jobs : static_cast<std::uint32_t>(std::max(1L, sysconf(_SC_NPROCESSORS_ONLN)));
+}
+
+void add_bench_node(CLI::App& bench, Run& run, const std::string& name,
+                    Exit (*serve)(const std::string& config)) {
+  CLI::App* node = bench.add_subcommand(name, "One process of a benchmark");
+  node->group("");  // hidden
+  auto config = std::make_shared<std::string>();
+  node->add_option("--config", *config, "its configuration")->required();
+  node->callback([config, serve, &run] { run = [config, serve] { return serve(*config); }; });
 }
 
 int run_command_line(CLI::App& app, Run& run, int argc, char** argv) {
