@@ -115,6 +115,7 @@ class BankProgram final : public client::Driver {
     return {sim::Choice::workload, kBankDraw, static_cast<std::uint32_t>(plan_.self.value), ++memory_.draws};
   }
   std::uint64_t below(std::uint64_t bound) { return decisions_.below(key(), bound); }
+  bool one_in(std::uint64_t count) { return decisions_.one_in(key(), count); }
   model::BankRequest request_of(const Order& order) const {
     return {plan_.self.value, memory_.lives, order.number};
   }
@@ -145,7 +146,7 @@ class BankProgram final : public client::Driver {
 // Mostly what the view allows; what the bank forbids by then is vetoed.
 BankProgram::Order BankProgram::draw_order() {
   Order order;
-  const std::uint64_t verb = below(20);
+  const std::uint64_t verb = decisions_.below(key(), 20, 1);  // neutral: open it, or deposit
   order.account = static_cast<std::uint32_t>(below(plan_.accounts));
   order.to = (order.account + 1 + static_cast<std::uint32_t>(below(plan_.accounts - 1))) % plan_.accounts;
   order.amount = 1 + below(1000);
@@ -163,7 +164,7 @@ void BankProgram::submit() {
   const io::Instant now = ports().clock.now().monotonic;
   Order order = draw_order();
   order.number = ++submits_;
-  const bool hurried = plan_.impatient && below(4) == 0;
+  const bool hurried = plan_.impatient && one_in(4);
   const io::Duration patience =
       hurried ? io::microseconds(static_cast<std::int64_t>(below(60'000))) : kPatience;
   order.ends_by = now + patience + kGrace + kSlack;
@@ -187,7 +188,7 @@ void BankProgram::on_alarm() {
     submit();
     if (below(3) == 0) break;
   }
-  if (plan_.impatient && below(12) == 0) cancel_one();
+  if (plan_.impatient && one_in(12)) cancel_one();
   if (memory_.operations >= plan_.operations && orders_.empty()) return;
   const auto pause = decisions_.pause(key(), static_cast<std::uint64_t>(plan_.think_mean.ns));
   set_alarm(ports().clock.now().monotonic + io::Duration{static_cast<std::int64_t>(pause)});

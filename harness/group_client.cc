@@ -71,6 +71,7 @@ class MemberProgram final : public io::Host {
             ++memory_.draws};
   }
   std::uint64_t below(std::uint64_t bound) { return decisions_.below(key(), bound); }
+  bool one_in(std::uint64_t count) { return decisions_.one_in(key(), count); }
   io::Duration draw(io::Duration mean) {
     return {static_cast<std::int64_t>(decisions_.pause(key(), static_cast<std::uint64_t>(mean.ns)))};
   }
@@ -78,8 +79,8 @@ class MemberProgram final : public io::Host {
   void join() {
     shares_.clear();
     repeats_ = {};
-    by_hand_ = below(2) == 0;
-    fails_ = below(4) == 0;
+    by_hand_ = one_in(2);
+    fails_ = one_in(4);
     client::JoinOptions options;
     options.name = kGroup;
     options.apply = [this](GroupId group, const log::Transaction& transaction) {
@@ -116,7 +117,7 @@ class MemberProgram final : public io::Host {
 
   std::expected<void, std::string> apply(GroupId group, const log::Transaction& transaction) {
     if (leaving_) oracles_.complain("group-order", "a transaction was handed to a member that leaves");
-    if (fails_ && below(16) == 0) return std::unexpected(std::string("not now"));
+    if (fails_ && one_in(16)) return std::unexpected(std::string("not now"));
     pass(group, transaction);
     return {};
   }
@@ -146,12 +147,12 @@ class MemberProgram final : public io::Host {
       if (std::exchange(share.stopped, false)) let_go_on(group);
       if (share.done == share.handed) continue;
       const std::uint64_t left = share.handed - share.done;
-      const std::uint64_t piece = below(3) == 0 ? 1 + below(left) : left;
+      const std::uint64_t piece = one_in(3) ? 1 + below(left) : left;
       be_done(group, share, share.done + piece);
       client_->done(kGroup, group, share.epoch, share.done);
     }
     io::Duration pause = draw(kWorkMean);
-    if (memory_.moves < plan_.moves_max && below(40) == 0) {
+    if (memory_.moves < plan_.moves_max && one_in(40)) {
       ++memory_.moves;
       if (below(2) == 0) {
         leave();

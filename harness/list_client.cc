@@ -92,6 +92,7 @@ class ListProgram final : public client::Driver {
     return {sim::Choice::workload, kListDraw, static_cast<std::uint32_t>(plan_.self.value), ++memory_.draws};
   }
   std::uint64_t below(std::uint64_t bound) { return decisions_.below(key(), bound); }
+  bool one_in(std::uint64_t count) { return decisions_.one_in(key(), count); }
 
   Order draw_order();
   void submit();
@@ -117,14 +118,14 @@ ListProgram::Order ListProgram::draw_order() {
     const bool reads = below(2) == 0;
     order.steps.push_back({reads ? Verb::read : Verb::write, static_cast<std::uint32_t>(below(plan_.keys))});
   }
-  order.strict = below(3) == 0;
+  order.strict = one_in(3);
   return order;
 }
 
 void ListProgram::submit() {
   ++memory_.operations;
   const io::Instant now = ports().clock.now().monotonic;
-  const bool hurried = plan_.impatient && below(4) == 0;
+  const bool hurried = plan_.impatient && one_in(4);
   const io::Duration patience =
       hurried ? io::microseconds(static_cast<std::int64_t>(below(60'000))) : kPatience;
   // An outcome is told in a later turn: by then the order is here.
@@ -147,7 +148,7 @@ void ListProgram::on_alarm() {
     submit();
     if (below(3) == 0) break;
   }
-  if (plan_.impatient && below(12) == 0) cancel_one();
+  if (plan_.impatient && one_in(12)) cancel_one();
   if (memory_.operations >= plan_.operations && orders_.empty()) return;
   const auto pause = decisions_.pause(key(), static_cast<std::uint64_t>(plan_.think_mean.ns));
   set_alarm(ports().clock.now().monotonic + io::Duration{static_cast<std::int64_t>(pause)});

@@ -50,6 +50,7 @@ class LockClient {
     return {sim::Choice::workload, kLockDraw, static_cast<std::uint32_t>(plan_.self.value), ++memory_.draws};
   }
   std::uint64_t below(std::uint64_t bound) { return decisions_.below(key(), bound); }
+  bool one_in(std::uint64_t count) { return decisions_.one_in(key(), count); }
 
   void new_session(Index opened) {
     // Unlike any other, whatever is left of the draws when a run is made smaller.
@@ -61,9 +62,10 @@ class LockClient {
   }
 
   void act(sim::FiberHost& host) {
-    if (below(20) == 0) new_session(memory_.known);
+    if (one_in(20)) new_session(memory_.known);
     if (below(3) != 0) read(host);
-    switch (plan_.repeats ? below(10) : 9) {
+    constexpr std::uint64_t kPlain = 9;
+    switch (plan_.repeats ? decisions_.below(key(), kPlain + 1, kPlain) : kPlain) {
       case 0: return give_up(host);
       case 1: return repeat(host);
       default: return transact(host);
@@ -83,7 +85,7 @@ class LockClient {
       const std::uint64_t mode = below(4);
       (mode < 2 ? writes : mode == 2 ? reads : appends).push_back(draw_key());
     }
-    const std::uint64_t lag = below(5) == 0 ? below(40) : 0;
+    const std::uint64_t lag = one_in(5) ? below(40) : 0;
     if (memory_.position.value > lag) drawn.request.based_on = TxnId(memory_.position.value - 1 - lag);
     drawn.request.writes = writes;
     drawn.request.reads = reads;

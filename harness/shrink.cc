@@ -29,7 +29,11 @@ constexpr std::uint64_t kEndless = 3'000'000;
 constexpr std::uint64_t kLongRun = 500'000;
 constexpr io::Duration kStormMin = io::milliseconds(50);
 // Worlds in which a candidate is tried, by round: more when little else is left to try.
-constexpr std::array<std::uint64_t, 4> kWorlds{1, 3, 8, 16};
+constexpr std::array<std::uint64_t, 4> kWorlds{1, 3, 8, 24};
+// Of the budget, for the parts of a run; the rest is for its single choices.
+constexpr double kShareOfParts = 0.5;
+// Of what a client chooses one after the other: no request takes more.
+constexpr std::uint64_t kStretchMax = 12;
 constexpr std::uint64_t kWorldsForTiming = 8;
 constexpr std::uint64_t kWorldsForKinds = 4;
 // Other seeds, of clusters of the same workload, that are hunted for the same failure without timing noise.
@@ -52,6 +56,20 @@ std::uint64_t decisions_of(const Trial& trial, const std::vector<sim::Override>&
     if (!sim::strikes(program.kind)) ++count;
   }
   return count;
+}
+
+// As if its place had not been asked for so many choices from this one on: those that follow move up.
+void cut_out(std::vector<sim::Override>& overrides, const sim::ChoiceKey& first, std::uint64_t count) {
+  const auto follows = [&first](const sim::ChoiceKey& key) {
+    return key.kind == first.kind && key.place == first.place && key.node == first.node &&
+           key.counter >= first.counter;
+  };
+  std::erase_if(overrides, [&](const sim::Override& each) {
+    return follows(each.key) && each.key.counter - first.counter < count;
+  });
+  for (sim::Override& each : overrides) {
+    if (follows(each.key)) each.key.counter -= count;
+  }
 }
 
 class Shrinker {
@@ -95,8 +113,9 @@ class Shrinker {
  private:
   double seconds() const { return std::chrono::duration<double>(Clock::now() - start_).count(); }
   bool spent() const {
-    if (options_.runs_max != 0 && runs_ >= options_.runs_max) return true;
-    return options_.seconds_max > 0 && seconds() > options_.seconds_max;
+    const auto runs_max = static_cast<double>(options_.runs_max);
+    if (runs_max > 0 && static_cast<double>(runs_) >= share_ * runs_max) return true;
+    return options_.seconds_max > 0 && seconds() > share_ * options_.seconds_max;
   }
 
   static io::Instant later_than(std::int64_t time_ns) {
@@ -157,6 +176,18 @@ class Shrinker {
       to.back().options.cuts.respin = respins_ + world;
     }
   }
+  // The first that fails in its own world, or else in one of the round's.
+  bool adopt_any(const std::vector<Trial>& candidates) {
+    if (adopt_first(candidates)) return true;
+    for (const Trial& candidate : candidates) {
+      std::vector<Trial> others;
+      add_worlds(candidate, worlds_, others);
+      others.erase(others.begin());
+      respins_ += worlds_;
+      if (adopt_first(std::move(others))) return true;
+    }
+    return false;
+  }
   bool adopt(const Trial& candidate, std::uint64_t worlds) {
     std::vector<Trial> candidates;
     add_worlds(candidate, worlds, candidates);
@@ -205,22 +236,39 @@ class Shrinker {
     }
     pass_ = "timing";
     quiet_timing();
+    // Choices that are kept one by one are the same in every world: so they wait until other worlds have given what they have.
+    share_ = kShareOfParts;
+    in_rounds([this] { drop_parts(); });
+    share_ = 1;
+    in_rounds([this] {
+      for (const Choice kind : kOther) drop_choices(kind);
+      drop_stretches();
+      neutralise(kTiming);
+      for (const Choice kind : kTiming) drop_choices(kind);
+      drop_parts();
+    });
+    return !changed_;
+  }
+
+  template <class Passes>
+  void in_rounds(const Passes& passes) {
     for (std::size_t round = 0; round < kWorlds.size() && !spent();) {
       changed_ = false;
       worlds_ = kWorlds[round];
-      cut_time();
-      drop_clients();
-      drop_programs();
-      neutralise(kOther);
-      drop_nodes();
-      drop_knobs();
-      drop_requests();
-      for (const Choice kind : kOther) drop_choices(kind);
-      neutralise(kTiming);
-      for (const Choice kind : kTiming) drop_choices(kind);
+      passes();
       if (!changed_) ++round;
     }
-    return !changed_;
+  }
+
+  void drop_parts() {
+    cut_time();
+    drop_clients();
+    drop_programs();
+    hasten_programs();
+    neutralise(kOther);
+    drop_nodes();
+    drop_knobs();
+    drop_requests();
   }
 
   // The same run without timing noise; or one of another seed that fails so: what chance alone brought about in this
@@ -275,7 +323,7 @@ class Shrinker {
         candidates.push_back(current_);
         candidates.back().options.cuts.storm = now / share;
       }
-      shorter = adopt_first(std::move(candidates)).has_value();
+      shorter = adopt_any(candidates);
     }
   }
 
@@ -306,17 +354,31 @@ class Shrinker {
     });
   }
 
+  // Clients choose all the time while they wait for the first fault.
+  void hasten_programs() {
+    pass_ = "fault programs";
+    const std::vector<sim::FaultProgram>& programs = current_.options.cuts.plan->programs;
+    if (programs.empty()) return;
+    const io::Duration idle = std::ranges::min(programs, {}, &sim::FaultProgram::start).start -
+                              io::Instant{Simulation::kQuietStart.ns};
+    if (idle < kStormMin) return;
+    Trial candidate = current_;
+    for (sim::FaultProgram& program : candidate.options.cuts.plan->programs) {
+      program.start = program.start - idle;
+      program.end = program.end - idle;
+    }
+    (void)adopt(candidate, worlds_);
+  }
+
   void drop_nodes() {
     pass_ = "nodes";
     const std::uint32_t nodes = current_.options.nodes.value_or(nodes_);
     std::vector<Trial> candidates;
     for (std::uint32_t fewer = 1; fewer < nodes; ++fewer) {
-      Trial candidate = current_;
-      candidate.options.nodes = fewer;
-      add_worlds(candidate, worlds_, candidates);
+      candidates.push_back(current_);
+      candidates.back().options.nodes = fewer;
     }
-    respins_ += worlds_;
-    (void)adopt_first(std::move(candidates));
+    (void)adopt_any(candidates);
   }
 
   void drop_knobs() {
@@ -345,7 +407,7 @@ class Shrinker {
       candidates.push_back(current_);
       candidates.back().options.cuts.requests = fewer;
     }
-    (void)adopt_first(std::move(candidates));
+    (void)adopt_any(candidates);
   }
 
   // Of one kind, those choices that the failure needs; the others are neutral.
@@ -363,6 +425,22 @@ class Shrinker {
       candidate.overrides.insert(candidate.overrides.end(), kept.begin(), kept.end());
       return candidate;
     });
+  }
+
+  // A client counts its choices. So a request that the failure does not need cannot be made neutral if it then takes fewer of them:
+  // it is cut out (MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", 2020).
+  void drop_stretches() {
+    pass_ = "requests";
+    if (!current_.options.cuts.neutral[index_of(Choice::workload)]) return;
+    for (std::size_t at = 0; at < current_.overrides.size() && !spent();) {
+      const sim::ChoiceKey first = current_.overrides[at].key;
+      std::vector<Trial> candidates;
+      for (std::uint64_t count = kStretchMax; count > 0 && first.kind == Choice::workload; --count) {
+        candidates.push_back(current_);
+        cut_out(candidates.back().overrides, first, count);
+      }
+      if (!adopt_first(std::move(candidates))) ++at;
+    }
   }
 
   // What the run chooses that is not neutral. A run of its own, asked for again only when something has changed.
@@ -388,6 +466,7 @@ class Shrinker {
   std::uint32_t nodes_ = 0;
   io::Duration storm_;
   std::uint64_t runs_ = 0;
+  double share_ = 1;  // of the budget, that may be spent by now
   std::uint64_t worlds_ = 1;
   std::uint64_t respins_ = 0;  // no world is tried for two candidates
   bool changed_ = false;

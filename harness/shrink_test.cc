@@ -164,6 +164,38 @@ TEST(Shrink, KeepsTheFailureAndLittleElse) {
   EXPECT_EQ(report.events, shrunk->after.events);
 }
 
+// What a client asked for before the request that matters could stay, for its choices are counted.
+TEST(Shrink, LeavesLittleOfWhatClientsChoose) {
+  Tampering tampering;
+  tampering.replies = [](ClientReply& reply) {
+    auto* result = std::get_if<AppendResult>(&reply);
+    if (result == nullptr || result->refusals.empty()) return;
+    Refusal& refusal = result->refusals.front();
+    if (refusal.code == RefusalCode::conflict && refusal.lock > 0) ++refusal.id;
+  };
+  ShrinkOptions options;
+  options.runs_max = 1500;
+  options.seconds_max = 0;
+  options.jobs = 2;
+  const auto shrunk = shrink(failing(tampering, seeded(1, Setting::calm, Workload::locks)), options);
+  ASSERT_TRUE(shrunk.has_value()) << shrunk.error();
+  EXPECT_GT(shrunk->before.decisions, 500u);
+  EXPECT_LE(shrunk->after.decisions, 10u);
+}
+
+// Clients whose choices are all neutral could give up every request, or never end: no run would lose their choices then.
+TEST(Shrink, ClientsThatChooseNothingGetTheirWorkDone) {
+  for (const Workload workload : {Workload::locks, Workload::bank, Workload::lists, Workload::views}) {
+    SimulationOptions options = seeded(1, Setting::normal, workload);
+    options.cuts.neutral.set(static_cast<std::size_t>(sim::Choice::workload));
+    options.cuts.plan.emplace();
+    const RunReport report = Simulation(options).run();
+    EXPECT_FALSE(report.failure.has_value()) << report.failure->text;
+    EXPECT_FALSE(report.marks.contains("group.burned")) << name_of(workload);
+    EXPECT_FALSE(report.marks.contains("submit.burned")) << name_of(workload);
+  }
+}
+
 // With a budget in runs the result must not depend on the machine, or nobody gets the same minimum twice.
 TEST(Shrink, DoesNotDependOnJobs) {
   Tampering tampering;

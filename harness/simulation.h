@@ -54,6 +54,9 @@ struct RunReport {
 
 class Simulation final : private sim::Observer, private node::StepObserver {
  public:
+  // Before faults begin: a first leader, so that storms do not all hit an empty cluster.
+  static constexpr io::Duration kQuietStart = io::milliseconds(400);
+
   // `between`, for tests that break things: what stands between a replica and its ports. It outlives the run.
   using Between = std::function<io::Ports&(NodeId, io::Ports&)>;
   // `listener` hears every draw, of the shape, too; it outlives the run.
@@ -86,8 +89,6 @@ class Simulation final : private sim::Observer, private node::StepObserver {
   bool takes_part(NodeId client) const;
 
  private:
-  // Before faults begin: a first leader, so that storms do not all hit an empty cluster.
-  static constexpr io::Duration kQuietStart = io::milliseconds(400);
   // Places of Choice::harness draws behind those of the shape. Values are part of old traces: append, never renumber.
   enum class Drawn : std::uint32_t {
     entropy = 100,

@@ -115,16 +115,12 @@ class ViewProgram final : public io::Host {
   };
 
   io::Instant now() const { return ports_.clock.now().monotonic; }
-  std::uint64_t bits() {
-    return decisions_.bits(
-        {sim::Choice::workload, kViewDraw, static_cast<std::uint32_t>(plan_.self.value), ++memory_.draws});
+  sim::ChoiceKey key() {
+    return {sim::Choice::workload, kViewDraw, static_cast<std::uint32_t>(plan_.self.value), ++memory_.draws};
   }
-  std::uint64_t below(std::uint64_t bound) {
-    return decisions_.below(
-        {sim::Choice::workload, kViewDraw, static_cast<std::uint32_t>(plan_.self.value), ++memory_.draws},
-        bound);
-  }
-  bool one_in(std::uint64_t count) { return below(count) == 0; }
+  std::uint64_t bits() { return decisions_.bits(key()); }
+  std::uint64_t below(std::uint64_t bound) { return decisions_.below(key(), bound); }
+  bool one_in(std::uint64_t count) { return decisions_.one_in(key(), count); }
   void complain(const char* oracle, const std::string& text) { oracles_.complain(oracle, text); }
 
   client::ClientOptions draw_options();
@@ -335,7 +331,7 @@ void ViewProgram::act() {
   const bool more = memory_.operations < plan_.operations;
   while (!closing_ && memory_.operations < plan_.operations && orders_.size() < plan_.outstanding) {
     submit();
-    if (one_in(3)) break;
+    if (below(3) == 0) break;
   }
   if (plan_.troubled && one_in(12)) cancel_one();
   if (!closing_ && one_in(6)) flush();
@@ -346,9 +342,7 @@ void ViewProgram::act() {
   for (const auto& [number, ends_by] : questions_) check_in_time("question-deadline", ends_by);
   if (!more && orders_.empty() && !closing_ && memory_.lives % 2 == 0) close();
   client_->pump();
-  const auto pause = decisions_.pause(
-      {sim::Choice::workload, kViewDraw, static_cast<std::uint32_t>(plan_.self.value), ++memory_.draws},
-      static_cast<std::uint64_t>(plan_.think_mean.ns));
+  const auto pause = decisions_.pause(key(), static_cast<std::uint64_t>(plan_.think_mean.ns));
   clock_.wake_program_at(memory_.closed ? io::kNever
                                         : now() + io::Duration{static_cast<std::int64_t>(pause)});
 }

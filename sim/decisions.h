@@ -116,12 +116,12 @@ class Decisions {
     plain_ = nothing_special();
   }
 
-  // Each of 0 … bound-1 alike; bound > 0. Neutral: 0.
-  std::uint64_t below(const ChoiceKey& key, std::uint64_t bound) {
-    REEL_CHECK(bound > 0);
+  // Each of 0 … bound-1 alike; bound > 0. Neutral: 0, or whichever of them is the dullest.
+  std::uint64_t below(const ChoiceKey& key, std::uint64_t bound, std::uint64_t neutral = 0) {
+    REEL_CHECK(neutral < bound);
     if (plain_) [[likely]]
       return scale(hash(key), bound);
-    return special(key, scale(hash(key), bound), bound - 1);
+    return special(key, scale(hash(key), bound), bound - 1, neutral);
   }
   // Each of low … high alike, both included. Neutral: low.
   std::uint64_t range(const ChoiceKey& key, std::uint64_t low, std::uint64_t high) {
@@ -133,6 +133,12 @@ class Decisions {
     if (permille == 0) return false;
     if (permille >= 1000) return true;
     const std::uint64_t value = scale(hash(key), 1000) < permille ? 1 : 0;
+    return (plain_ ? value : special(key, value, 1)) != 0;
+  }
+  // True where below(key, count) is 0; count > 0. But neutral is false: what is rare would else happen every time.
+  bool one_in(const ChoiceKey& key, std::uint64_t count) {
+    REEL_CHECK(count > 0);
+    const std::uint64_t value = scale(hash(key), count) == 0 ? 1 : 0;
     return (plain_ ? value : special(key, value, 1)) != 0;
   }
   // Geometric approximation of the exponential distribution with this mean, at most 44 × mean. Neutral: 0.

@@ -112,6 +112,8 @@ TEST(Decisions, NeutralIsTheDullestValue) {
   const std::array<std::uint32_t, 3> weights = {0, 2, 2};
   for (std::uint64_t i = 0; i < 100; ++i) {
     EXPECT_EQ(neutral.below(key_of(i), 10), 0u);
+    EXPECT_EQ(neutral.below(key_of(i), 10, 9), 9u);
+    EXPECT_FALSE(neutral.one_in(key_of(i), 2));
     EXPECT_EQ(neutral.range(key_of(i), 5, 9), 5u);
     EXPECT_FALSE(neutral.permille(key_of(i), 999));
     EXPECT_EQ(neutral.exponential(key_of(i), 1000), 0u);
