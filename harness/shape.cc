@@ -344,6 +344,9 @@ void draw_readers(Draw& draw, const SimulationOptions& options, Shape& shape) {
   }
 }
 
+// Of what greedy clients get committed beside other workloads, on all disks together: those are memory, some 400 bytes a copy.
+constexpr std::uint64_t kGreedyCopiesMax = 50'000;
+
 // Clients that ask for far more than there is, of leaders whose queues are small; and one or two that ask for little.
 void draw_overload(Draw& draw, const SimulationOptions& options, Shape& shape) {
   const bool alone = options.workload == Workload::overload;
@@ -356,10 +359,12 @@ void draw_overload(Draw& draw, const SimulationOptions& options, Shape& shape) {
   admission.retry_max =
       io::milliseconds(static_cast<std::int64_t>(draw.log_range(Place::overload_retry, 200, 2000)));
   const std::uint64_t greedy = draw.range(Place::overload_greedy, 2, alone ? 6 : 2);
+  // Long histories have found bugs (traces/gap_mended.trace): harsh runs keep them, whatever memory they take.
+  const bool endless = alone || options.setting == Setting::harsh;
   for (std::uint64_t client = 0; client < greedy; ++client) {
     ClientShape load;
     load.kind = ClientKind::greedy;
-    load.total = UINT64_MAX;
+    load.total = endless ? UINT64_MAX : kGreedyCopiesMax * options.scale / (greedy * shape.nodes);
     load.burst = static_cast<std::uint32_t>(draw.log_range(Place::overload_burst, 8, 32));
     load.think_mean = io::milliseconds(5);
     load.bytes_max = 512;
