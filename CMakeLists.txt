@@ -19,6 +19,7 @@ option(REEL_NO_NODE_ASSERTIONS "Compile node assertions out: only to prove that 
 # The simulator, the pure rooms and their tests need neither Cap'n Proto nor liburing: planted-bug builds stay cheap.
 option(REEL_REAL "Build io/real, the RPC adapters and the reel program" ON)
 option(REEL_TESTS "Build the tests" ON)
+set(REEL_PROFILE "" CACHE STRING "GCC only, see harness/tune: 'record' which way branches go, or 'use' what was recorded")
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Werror
                     -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
@@ -39,6 +40,16 @@ if(REEL_FUZZERS)
 endif()
 if(REEL_NO_NODE_ASSERTIONS)
   add_compile_definitions(REEL_NO_NODE_ASSERTIONS)
+endif()
+if(REEL_PROFILE STREQUAL "record")
+  add_compile_options(-fprofile-generate)
+  add_link_options(-fprofile-generate)
+elseif(REEL_PROFILE STREQUAL "use")
+  # A step of a node runs once through more code than a processor's first cache holds: what counts is that it is short, and lies
+  # together. So no loop is unrolled. Of sources that no campaign runs there is no profile.
+  add_compile_options(-fprofile-use -fno-unroll-loops -fno-peel-loops -fno-tracer -fomit-frame-pointer -Wno-missing-profile)
+  add_link_options(-fprofile-use)
+  set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
 endif()
 
 find_program(CCACHE ccache)

@@ -22,7 +22,7 @@ BUDGET_CI_S = 84 * 60
 RESERVE_S = 15  # for the summary and for processes to die
 LAST_WORDS = 25  # lines of a failed stage that the summary says again
 
-SCRIPTS = ("harness/install", "harness/build", "harness/run", "harness/test", "harness/checks/format",
+SCRIPTS = ("harness/install", "harness/build", "harness/run", "harness/test", "harness/tune", "harness/checks/format",
            "harness/checks/replay_traces", ".ci/run", "fuzz/run_fuzzers")
 
 
