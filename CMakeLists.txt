@@ -73,10 +73,10 @@ include_directories(${CMAKE_SOURCE_DIR})
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET GLOBAL libzstd)
 find_package(Threads REQUIRED)
-# The allocator of programs that serve the real world: small messages cost an eighth less processor time with it than with
+# The allocator of nodes and of campaigns: small messages cost an eighth less processor time with it than with
 # libc's. A sanitizer brings its own.
 add_library(reel_allocator INTERFACE)
-if(REEL_REAL AND NOT REEL_ASAN)
+if(NOT REEL_ASAN)
   find_library(TCMALLOC NAMES libtcmalloc_minimal.so.4 REQUIRED)
   target_link_libraries(reel_allocator INTERFACE ${TCMALLOC})
 endif()

@@ -33,7 +33,7 @@ add_library(reel_history STATIC history/contradiction.cc history/events.cc histo
 target_link_libraries(reel_history PUBLIC reel_checkers PRIVATE Threads::Threads)
 reel_test(harness_history_test history/events_test.cc history/judge_test.cc LIBS reel_history)
 add_executable(reel-sim simulator_main.cc)
-target_link_libraries(reel-sim PRIVATE reel_simulation_commands)
+target_link_libraries(reel-sim PRIVATE reel_allocator reel_simulation_commands)
 reel_test(harness_simulation_test campaign/campaign_test.cc client_history_test.cc command/simulation_flags_test.cc
                                   cuts_test.cc disk_survey_test.cc noticed_test.cc provision_test.cc shape_test.cc shrink_test.cc
                                   simulation_test.cc situations_test.cc space_time_test.cc time_travel_test.cc

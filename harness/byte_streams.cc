@@ -297,7 +297,7 @@ void ByteStreams::emit(Stream& stream, std::uint64_t offset) {
   const std::uint64_t left = offset < stream.written ? stream.written - offset : 0;
   const std::uint64_t size = std::min(left, fragment(stream, offset));
   const bool ends = stream.closed && offset + size == stream.written;
-  io::Buffer segment = io::Buffer::allocate(kHeadBytes + size);
+  io::Buffer segment = io::Buffer::allocate_unaligned(kHeadBytes + size);
   std::uint8_t flags = 0;
   if (stream.opener) flags |= kFromOpener;
   if (!stream.heard) flags |= kOpens;
@@ -315,7 +315,7 @@ void ByteStreams::emit(Stream& stream, std::uint64_t offset) {
 }
 
 void ByteStreams::refuse(io::NodeId to, std::uint64_t id) {
-  io::Buffer segment = io::Buffer::allocate(kHeadBytes);
+  io::Buffer segment = io::Buffer::allocate_unaligned(kHeadBytes);
   segment.data()[0] = std::byte{kReset};
   io::store(segment.data() + 1, id);
   io::store(segment.data() + 9, std::uint64_t{0});

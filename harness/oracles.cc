@@ -235,8 +235,4 @@ void Oracles::complain(const std::string& oracle, const std::string& text) {
   violation_ = model::Violation{complaint_.c_str(), text};
 }
 
-void Oracles::take(std::optional<model::Violation> violation) {
-  if (!violation_ && violation) violation_ = std::move(violation);
-}
-
 }  // namespace reel::harness

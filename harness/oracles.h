@@ -92,7 +92,10 @@ class Oracles final : public node::StepObserver {
   Index committed(GroupId group) const { return consensus_.committed(group); }
 
  private:
-  void take(std::optional<model::Violation> violation);
+  void take(std::optional<model::Violation>&& violation) {
+    if (violation && !violation_) [[unlikely]]
+      violation_ = std::move(violation);
+  }
   void on_note(NodeId node, Incarnation life, const node::Note& note);
   void on_applied(NodeId node, const node::NoteApplied& applied);
   void on_base(NodeId node, const node::NoteApplied& applied);

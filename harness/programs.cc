@@ -105,6 +105,10 @@ void AppendProgram::on_alarm() {
 void AppendProgram::on_committed(const std::vector<CommittedRun>& runs) {
   for (const CommittedRun& run : runs) {
     oracles_.acknowledged(plan_.appender.group, memory_.session, run);
+    if (run.first == memory_.answered + 1) {
+      memory_.answered += run.count;
+      continue;
+    }
     for (std::uint32_t i = 0; i < run.count; ++i) memory_.answered_beyond.insert(run.first + i);
   }
   while (!memory_.answered_beyond.empty() && *memory_.answered_beyond.begin() <= memory_.answered + 1) {

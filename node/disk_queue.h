@@ -21,7 +21,7 @@ enum class DiskOwner : std::uint8_t {
 
 class DiskQueue {
  public:
-  io::DiskOpId submit(DiskOwner owner, io::DiskRequest request) {
+  io::DiskOpId submit(DiskOwner owner, io::DiskRequest&& request) {
     request.op = io::DiskOpId((static_cast<std::uint64_t>(owner) << 56) | ++last_);
     const io::DiskOpId op = request.op;
     requests_.push_back(std::move(request));

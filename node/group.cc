@@ -1,6 +1,7 @@
 #include "node/group.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "io/ports/assert.h"
 #include "node/signs.h"
@@ -244,6 +245,10 @@ void Group::handle(raft::ReadRefused& effect, Context& context) {
 
 void Group::handle(raft::Proposed& effect, Context&) { proposed_ = effect.id; }
 
+io::Instant Group::next_timer() const {
+  return std::apply([](auto... deadlines) { return io::earliest(deadlines...); }, deadlines_);
+}
+
 bool Group::fire_timers(Context& context) {
   bool fired = false;
   for (std::size_t i = 0; i < raft::kTimers; ++i) {
@@ -338,7 +343,7 @@ bool Group::collect_durability(Context& context) {
     run(raft::AppendDurable{append_durable_}, context);
     any = true;
   }
-  any |= collect_repairs(context);
+  if (!repairs_.empty()) any |= collect_repairs(context);
   while (!saves_.empty() && saves_.front().number <= context.hard_states.saved()) {
     hard_state_durable_ = saves_.front().ticket;
     saves_.pop_front();
@@ -354,20 +359,19 @@ bool Group::may_leave(const raft::Outgoing& message) const {
 
 bool Group::release_held(Context& context) {
   bool any = false;
-  for (std::size_t i = held_.size(); i > 0; --i) {
-    raft::Outgoing message = std::move(held_.front());
-    held_.pop_front();
-    if (may_leave(message)) {
-      send(std::move(message), context);
-      any = true;
-    } else {
-      held_.push_back(std::move(message));
+  for (auto message = held_.begin(); message != held_.end();) {
+    if (!may_leave(*message)) {
+      ++message;
+      continue;
     }
+    send(std::move(*message), context);
+    message = held_.erase(message);
+    any = true;
   }
   return any;
 }
 
-void Group::send(raft::Outgoing message, Context& context) {
+void Group::send(raft::Outgoing&& message, Context& context) {
   if (auto* reply = std::get_if<AppendReply>(&message.message.body)) reply->lacks_space = context.lacks_space;
   if (fill(message.message, context)) {
     context.out.sends.push_back({message.to, {}});
@@ -450,7 +454,8 @@ bool Group::pump(Context& context) {
     trim_read_cache();
     return false;
   }
-  bool any = fire_timers(context);
+  // Most turns find nothing to do, and to look is cheaper here than behind a call.
+  bool any = next_timer() <= context.now.monotonic && fire_timers(context);
   any |= end_pause(context);
   any |= collect_durability(context);
   mind_disk(context);
@@ -458,20 +463,20 @@ bool Group::pump(Context& context) {
   mind_damage(context);
   if (!held_.empty()) any |= release_held(context);
   if (reader_ && compact_at_ <= context.now.monotonic) any |= load_state(context);
-  const bool advanced = apply(context);
+  const bool advanced = state_.applied() < core_.commit() && apply(context);
   const bool bodies = std::exchange(bodies_arrived_, false);
   any |= advanced;
   if (bodies) any |= retry_sends(context);
   if ((bodies && !asks_.empty()) || asks_at_ <= context.now.monotonic) retry_asks(context);
   if (bodies && compacts()) compact_at_ = context.now.monotonic;
   if (bodies && mender_) mend_at_ = context.now.monotonic;
-  catch_up(context);
-  mend(context);
+  if (catch_up_ || !compactor_) catch_up(context);
+  if (mender_ || mend_at_ <= context.now.monotonic) mend(context);
   compact(context);
   if (!restoring_.empty()) any |= propose_restored(context);
   any |= propose(context);
-  any |= ask_for_bodies(context);
-  look_for_loss(context);
+  if (!core_.faults().empty() || fetch_at_ != io::kNever) any |= ask_for_bodies(context);
+  if (core_.resolving()) look_for_loss(context);
   if (!feeds_.empty() && (advanced || bodies || feed_deadline_ <= context.now.monotonic))
     any |= answer_feeds(context);
   if (bodies && !lookups_.empty()) any |= answer_lookups(context);
@@ -484,10 +489,10 @@ io::Instant Group::deadline() const {
   const io::Instant members = coordinator_ ? coordinator_->deadline() : io::kNever;
   const io::Instant ask = catch_up_ && catch_up_->question() ? ask_at_ : io::kNever;
   const bool proposes_later = !queue_.empty() || (coordinator_ && coordinator_->has_commands());
-  const io::Instant quorum = proposes_later ? std::min(quorum_until_, gathering_.until()) : io::kNever;
+  const io::Instant quorum = proposes_later ? io::earliest(quorum_until_, gathering_.until()) : io::kNever;
   const io::Instant ask_mending = mender_ && mender_->question() ? mend_ask_at_ : io::kNever;
-  return std::min({feed_deadline_, answers_at_, members, pause_.end(), quorum, fetch_at_, compact_at_, ask,
-                   mend_at_, ask_mending, asks_at_, *std::min_element(deadlines_.begin(), deadlines_.end())});
+  return io::earliest(feed_deadline_, answers_at_, members, pause_.end(), quorum, fetch_at_, compact_at_, ask,
+                      mend_at_, ask_mending, asks_at_, next_timer());
 }
 
 // What waits for something that the node shares out has to look for it: the disk, the manifest, a turn to compact.
@@ -600,10 +605,6 @@ void Group::refuse_for_now(io::CallId call, io::Duration retry_after, std::strin
   error.retry_after = retry_after;
   error.text = std::move(why);
   reply(call, std::move(error), context);
-}
-
-void Group::note(Note note, Context& context) const {
-  if (context.out.wants_notes) context.out.notes.push_back(std::move(note));
 }
 
 }  // namespace reel::node

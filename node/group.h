@@ -342,6 +342,7 @@ class Group {
   void handle(raft::ReadRefused& effect, Context& context);
   void handle(raft::Proposed& effect, Context& context);
   void handle(raft::SnapshotNeeded& effect, Context& context);
+  io::Instant next_timer() const;
   bool fire_timers(Context& context);
   bool end_pause(Context& context);
   void mind_disk(Context& context);
@@ -351,7 +352,7 @@ class Group {
   bool collect_durability(Context& context);
   bool release_held(Context& context);
   bool may_leave(const raft::Outgoing& message) const;
-  void send(raft::Outgoing message, Context& context);
+  void send(raft::Outgoing&& message, Context& context);
 
   // -- appends
   bool leads() const;
@@ -489,7 +490,9 @@ class Group {
   void refuse_for_space(io::CallId call, Context& context) const;
   void refuse_overloaded(io::CallId call, io::Duration retry_after, Context& context) const;
   void refuse_for_now(io::CallId call, io::Duration retry_after, std::string why, Context& context) const;
-  void note(Note note, Context& context) const;
+  void note(Note note, Context& context) const {
+    if (context.out.wants_notes) context.out.notes.push_back(std::move(note));
+  }
   void fail(std::string why, StopCode code = StopCode::other) { failure_ = Stop{code, std::move(why)}; }
 
   GroupId id_;
@@ -515,6 +518,7 @@ class Group {
   std::map<NodeId, Space> spaces_;
 
   std::deque<QueuedCall> queue_;
+  std::deque<QueuedCall> taken_;  // from it, while an entry is put together
   bool was_writing_ = false;
   // What the disk has may be committed soon. kNever: nobody waits for that.
   io::Instant quorum_until_ = io::kNever;

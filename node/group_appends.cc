@@ -295,20 +295,20 @@ bool Group::propose(Context& context) {
   }
   while (!queue_.empty() && may_propose(context) && waiters_.size() < options_.answers_waiting_max) {
     Proposal proposal{core_.last_index() + 1, next_id_, log::kEntryHeaderBytes, {}};
-    std::deque<QueuedCall> taken;
     while (!queue_.empty() && proposal.sections.size() < kSectionsEnough) {
       const std::size_t more = queue_.front().append.block.size() + log::kSectionHeaderBytes;
       const std::size_t bytes_max = REEL_BUGGIFY(options_.rare, "group.tiny_entry", proposal.index.value)
                                         ? 0
                                         : options_.entry_bytes_max;
-      if (!taken.empty() && proposal.bytes + more > bytes_max) break;
-      taken.push_back(std::move(queue_.front()));
+      if (!taken_.empty() && proposal.bytes + more > bytes_max) break;
+      taken_.push_back(std::move(queue_.front()));
       queue_.pop_front();
-      const AppendCall& append = taken.back().append;
+      const AppendCall& append = taken_.back().append;
       admission_.release(append.session, append.block.size(), context.now.monotonic);
-      admit(taken.back(), proposal, context);
+      admit(taken_.back(), proposal, context);
     }
     if (!proposal.sections.empty()) build_entry(proposal, context);
+    taken_.clear();
     any = true;
   }
   if (any) answer_waiters(context);  // repeated requests whose original is applied

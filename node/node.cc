@@ -73,8 +73,7 @@ Node::Node(const NodeOptions& options)
 
 Context Node::context(const io::Now& now, Effects& out) {
   std::optional<GroupId> pinned;
-  if (journal_->bytes() > options_.journal_bytes_max || journal_->waits_for_space() || journal_->lets_go())
-    pinned = journal_->pinned_by();
+  if (journal_->is_pressed(options_.journal_bytes_max)) pinned = journal_->pinned_by();
   const cluster::ClusterState* cluster = groups_.empty() ? nullptr : &groups_.front()->coordinator()->state();
   return Context{now,    out,          *journal_, *hard_states_, *manifest_, *archive_, cluster, compactions_,
                  pinned, lacks_space_, patience_, pace_,         findings_,  stamp_,    seed_};
@@ -86,68 +85,30 @@ Group* Node::find(GroupId id) {
   return groups_[id.value - 1].get();
 }
 
-const Group* Node::group(GroupId id) const {
-  if (id.value == 0 || id.value > groups_.size()) return nullptr;
-  return groups_[id.value - 1].get();
-}
-
 void Node::step(const io::Now& now, const Event& event, Effects& out) {
   if (halted_) return;
-  if (const auto* boot = std::get_if<Boot>(&event)) {
-    REEL_ASSERT(!booted_);
-    booted_ = true;
-    stamp_ = boot->stamp;
-    journal_front_ = boot->journal_front;
-    options_.rare = options_.rare.of({stamp_.node.value, stamp_.incarnation.value});
-    options_.journal.rare = options_.rare;
-    seed_ = io::keyed_hash(boot->entropy, {stamp_.node.value, stamp_.incarnation.value});
-    hard_states_.emplace(stamp_);
-    manifest_.emplace(stamp_);
-    archive_.emplace(stamp_, options_.archive);
-    hard_states_->recover(out.disk);
-    manifest_->recover(out.disk);
-    archive_->recover(out.disk);
-    return;
-  }
+  if (const auto* boot = std::get_if<Boot>(&event)) return on_boot(*boot, out);
   REEL_ASSERT(booted_);
   if (out.wants_notes) {
     if (const char* sign = clocks_.look(now)) out.notes.push_back(NoteMark{sign});
   }
-  if (const auto* limited = std::get_if<MemoryLimited>(&event)) {
-    memory_bytes_ = limited->bytes;
-    for (auto& group : groups_) group->limit_memory(memory_bytes_);
-    wake_all();
-  }
-  if (std::holds_alternative<SaveNow>(event)) {
-    for (auto& group : groups_) group->save_now();
-    wake_all();
-  }
-  if (const auto* done = std::get_if<DiskDone>(&event)) on_disk(done->result, now, out);
-  if (const auto* request = std::get_if<Request>(&event)) {
+  if (const auto* done = std::get_if<DiskDone>(&event)) {
+    on_disk(done->result, now, out);
+  } else if (const auto* received = std::get_if<ReceivedParcel>(&event)) {
+    if (serving_) {
+      Context shared = context(now, out);
+      on_batch(*received, shared);
+    }
+  } else if (const auto* request = std::get_if<Request>(&event)) {
     if (serving_) {
       Context shared = context(now, out);
       on_request(*request, shared);
     } else {
       on_request_early(*request, out);
     }
-  }
-  if (serving_ && !halted_) {
-    Context shared = context(now, out);
-    if (const auto* received = std::get_if<ReceivedParcel>(&event)) on_batch(*received, shared);
-    if (const auto* up = std::get_if<PeerUp>(&event)) {
-      for (auto& group : groups_) group->on_peer_reset(up->peer, shared);
-      greet(up->peer, shared);
-      wake_all();
-    }
-    if (const auto* down = std::get_if<PeerDown>(&event)) {
-      if (out.wants_notes) out.notes.push_back(NoteMark{"node.connection_lost"});
-      for (auto& group : groups_) group->on_peer_reset(down->peer, shared);
-      wake_all();
-    }
-    if (const auto* cancelled = std::get_if<Cancelled>(&event)) {
-      if (out.wants_notes) out.notes.push_back(NoteMark{"node.call_cancelled"});
-      cancelled_.push_back(cancelled->call);
-    }
+  } else if (!std::holds_alternative<Tick>(event)) {
+    on_order(event);
+    if (serving_) on_connection(event, now, out);
   }
   if (halted_) return;
   // Calls that come together go into the log together: the wake-up that follows at once looks at all of them.
@@ -162,6 +123,22 @@ void Node::step(const io::Now& now, const Event& event, Effects& out) {
 }
 
 // ---- boot ---------------------------------------------------------------------------------------------------------
+
+void Node::on_boot(const Boot& boot, Effects& out) {
+  REEL_ASSERT(!booted_);
+  booted_ = true;
+  stamp_ = boot.stamp;
+  journal_front_ = boot.journal_front;
+  options_.rare = options_.rare.of({stamp_.node.value, stamp_.incarnation.value});
+  options_.journal.rare = options_.rare;
+  seed_ = io::keyed_hash(boot.entropy, {stamp_.node.value, stamp_.incarnation.value});
+  hard_states_.emplace(stamp_);
+  manifest_.emplace(stamp_);
+  archive_.emplace(stamp_, options_.archive);
+  hard_states_->recover(out.disk);
+  manifest_->recover(out.disk);
+  archive_->recover(out.disk);
+}
 
 void Node::continue_boot(const io::Now& now, Effects& out) {
   for (const auto& error : {hard_states_->error(), manifest_->error()}) {
@@ -270,9 +247,13 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
   due_.push_back(kAwake);
 }
 
-// What the cluster's log says there is more.
+// The cluster's log says that there are more.
+bool Node::lacks_groups() const {
+  if (groups_.empty() || !groups_.front()->replayed()) return false;
+  return creating_ != groups_.size() || creating_ < groups_.front()->coordinator()->state().partitions();
+}
+
 void Node::create_groups(Effects& out) {
-  if (groups_.empty() || !groups_.front()->replayed()) return;
   const cluster::Coordinator& coordinator = *groups_.front()->coordinator();
   for (; creating_ < coordinator.state().partitions(); ++creating_) {
     const GroupId id(creating_ + 1);
@@ -285,7 +266,6 @@ void Node::create_groups(Effects& out) {
     if (out.wants_notes) out.notes.push_back(NoteMark{"node.partition_created"});
     creating_saved_ = manifest_->update({id, Index(1), Index(), *configuration});
   }
-  if (creating_ == groups_.size()) return;
   manifest_->pump(out.disk);
   if (manifest_->saved() < creating_saved_) return;
   while (groups_.size() < creating_) {
@@ -294,7 +274,6 @@ void Node::create_groups(Effects& out) {
 }
 
 void Node::balance(const io::Now& now, Effects& out) {
-  if (groups_.size() < 2 || !serving_) return;
   if (balance_->due() == io::kNever) balance_->start(now.monotonic);
   const bool early =
       REEL_BUGGIFY(options_.rare, "node.balances_early", static_cast<std::uint64_t>(balance_->due().ns));
@@ -456,6 +435,37 @@ void Node::on_archive(const io::DiskResult& result, const io::Now& now, Effects&
 
 // ---- events -------------------------------------------------------------------------------------------------------
 
+void Node::on_order(const Event& event) {
+  if (const auto* limited = std::get_if<MemoryLimited>(&event)) {
+    memory_bytes_ = limited->bytes;
+    for (auto& group : groups_) group->limit_memory(memory_bytes_);
+    wake_all();
+  }
+  if (std::holds_alternative<SaveNow>(event)) {
+    for (auto& group : groups_) group->save_now();
+    wake_all();
+  }
+}
+
+// Of a peer, or of a client that waits no longer.
+void Node::on_connection(const Event& event, const io::Now& now, Effects& out) {
+  Context shared = context(now, out);
+  if (const auto* up = std::get_if<PeerUp>(&event)) {
+    for (auto& group : groups_) group->on_peer_reset(up->peer, shared);
+    greet(up->peer, shared);
+    wake_all();
+  }
+  if (const auto* down = std::get_if<PeerDown>(&event)) {
+    if (out.wants_notes) out.notes.push_back(NoteMark{"node.connection_lost"});
+    for (auto& group : groups_) group->on_peer_reset(down->peer, shared);
+    wake_all();
+  }
+  if (const auto* cancelled = std::get_if<Cancelled>(&event)) {
+    if (out.wants_notes) out.notes.push_back(NoteMark{"node.call_cancelled"});
+    cancelled_.push_back(cancelled->call);
+  }
+}
+
 void Node::on_batch(const ReceivedParcel& received, Context& context) {
   if (!received.parcel.is<PeerBatch>()) {
     ++refused_;
@@ -582,9 +592,9 @@ void Node::settle(const io::Now& now, Effects& out) {
     wake_all();
   }
   Context shared = context(now, out);
-  create_groups(out);
+  if (lacks_groups()) create_groups(out);
   if (halted_) return;
-  balance(now, out);
+  if (groups_.size() > 1 && serving_) balance(now, out);
   drop_history(now, out);
   const bool served = serving_;
   pump_groups(shared);
@@ -595,7 +605,7 @@ void Node::settle(const io::Now& now, Effects& out) {
   }
   if (serving_) scrubber_.step(groups_, shared);
   for (const segments::Archive::Found& found : archive_->take_found()) findings_.add(found, now.wall);
-  create_groups(out);
+  if (lacks_groups()) create_groups(out);
   if (halted_) return;
   journal_->pump(out.disk);
   hard_states_->pump(out.disk);
@@ -603,11 +613,11 @@ void Node::settle(const io::Now& now, Effects& out) {
   keep_tables(now, out);
   check_failures(out);
   const auto at = static_cast<std::uint64_t>(now.monotonic.ns);
-  if (!REEL_BUGGIFY(options_.rare, "node.sends_apart", at)) merge_sends(out);
-  io::Instant next = std::min({mark_at_, manifest_at_, space_at_, balance_->due(), retention_at_});
-  if (serving_) next = std::min(next, scrubber_.due());
+  if (out.sends.size() > 1 && !REEL_BUGGIFY(options_.rare, "node.sends_apart", at)) merge_sends(out);
+  io::Instant next = io::earliest(mark_at_, manifest_at_, space_at_, balance_->due(), retention_at_);
+  if (serving_) next = io::earliest(next, scrubber_.due());
   for (std::size_t i = 0; i < groups_.size(); ++i) {
-    next = std::min(next, due_[i] == kAwake ? groups_[i]->deadline() : due_[i]);
+    next = io::earliest(next, due_[i] == kAwake ? groups_[i]->deadline() : due_[i]);
   }
   constexpr io::Duration kWorthHalving = io::milliseconds(1);  // or a step could ask for itself again
   const bool far = next != io::kNever && next > now.monotonic + kWorthHalving;

@@ -123,13 +123,18 @@ class Node {
   const journal::Stamp& stamp() const { return stamp_; }
   StatusResult status() const;
   DiskReport disk_report() const;
-  const Group* group(GroupId id) const;
+  const Group* group(GroupId id) const {
+    return id.value == 0 || id.value > groups_.size() ? nullptr : groups_[id.value - 1].get();
+  }
   // Sealed files; nullptr before they are looked at.
   const segments::Archive* archive() const { return archive_ ? &*archive_ : nullptr; }
   // Peer batches and calls that were refused as impossible, since boot.
   std::uint64_t refused() const { return refused_; }
 
  private:
+  void on_boot(const Boot& boot, Effects& out);
+  void on_order(const Event& event);
+  void on_connection(const Event& event, const io::Now& now, Effects& out);
   void on_disk(const io::DiskResult& result, const io::Now& now, Effects& out);
   void on_archive(const io::DiskResult& result, const io::Now& now, Effects& out);
   void on_batch(const ReceivedParcel& received, Context& context);
@@ -140,6 +145,7 @@ class Node {
   void continue_boot(const io::Now& now, Effects& out);
   void note_recovery(const journal::Recovered& recovered, Effects& out) const;
   void add_group(const journal::GroupManifest& group, journal::GroupLog log, Effects& out);
+  bool lacks_groups() const;
   void create_groups(Effects& out);
   void balance(const io::Now& now, Effects& out);
   void drop_history(const io::Now& now, Effects& out);

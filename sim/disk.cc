@@ -61,7 +61,7 @@ std::uint64_t digest_of(const io::DiskRequest& request, const std::vector<Page>&
 
 // ---- life of an operation ---------------------------------------------------------------------------------
 
-Disk::Submitted Disk::submit(io::DiskRequest request, io::Instant now) {
+Disk::Submitted Disk::submit(io::DiskRequest&& request, io::Instant now) {
   REEL_CHECK(in_flight_ < kInFlightMax);
   Inode inode = kNoInode;
   if (uses_a_handle(request.verb)) {
@@ -103,17 +103,27 @@ io::DiskResult Disk::complete(std::uint32_t slot) {
     result.status = failure_of(pending);
   if (request.verb == io::DiskVerb::write && result.status == io::DiskStatus::ok && !has_room(pending))
     result.status = io::DiskStatus::no_space;
-  if (result.status != io::DiskStatus::ok) {
-    if (request.verb == io::DiskVerb::write) fail_write(pending);
-    if (request.verb == io::DiskVerb::sync) fail_sync(pending);
-    return finished(slot, std::move(result));
+  if (result.status == io::DiskStatus::ok) {
+    result.status = carry_out(pending, result);
+  } else if (request.verb == io::DiskVerb::write) {
+    fail_write(pending);
+  } else if (request.verb == io::DiskVerb::sync) {
+    fail_sync(pending);
   }
+  pending.live = false;
+  free_pending_.push_back(slot);
+  --in_flight_;
+  return result;
+}
+
+io::DiskStatus Disk::carry_out(Pending& pending, io::DiskResult& result) {
+  const io::DiskRequest& request = pending.request;
   switch (request.verb) {
     case io::DiskVerb::list: result.files = files(); break;
-    case io::DiskVerb::create: result.status = create(pending, result); break;
-    case io::DiskVerb::open: result.status = open(request, result); break;
+    case io::DiskVerb::create: return create(pending, result);
+    case io::DiskVerb::open: return open(request, result);
     case io::DiskVerb::close: close(request.file); break;
-    case io::DiskVerb::read: result.status = read(pending, result); break;
+    case io::DiskVerb::read: return read(pending, result);
     case io::DiskVerb::write: write(pending, true); break;
     case io::DiskVerb::sync:
       if (lies_) {
@@ -123,7 +133,7 @@ io::DiskResult Disk::complete(std::uint32_t slot) {
         sync(inodes_[pending.inode], pending.covered);
       }
       break;
-    case io::DiskVerb::remove: result.status = remove(pending); break;
+    case io::DiskVerb::remove: return remove(pending);
     case io::DiskVerb::sync_directory:
       if (lies_) {
         names_confirmed_ = std::max(names_confirmed_, pending.covered);
@@ -131,16 +141,9 @@ io::DiskResult Disk::complete(std::uint32_t slot) {
         sync_directory(pending.covered);
       }
       break;
-    case io::DiskVerb::rename: result.status = rename(pending); break;
+    case io::DiskVerb::rename: return rename(pending);
   }
-  return finished(slot, std::move(result));
-}
-
-io::DiskResult Disk::finished(std::uint32_t slot, io::DiskResult result) {
-  pending_[slot].live = false;
-  free_pending_.push_back(slot);
-  --in_flight_;
-  return result;
+  return io::DiskStatus::ok;
 }
 
 void Disk::check_contract(const io::DiskRequest& request, Inode inode) const {
@@ -219,6 +222,7 @@ Disk::Inode Disk::new_inode(std::uint64_t pages) {
   file.used = true;
   file.visible.resize(pages);
   file.durable.resize(pages);
+  file.before.resize(pages);
   return inode;
 }
 
@@ -294,7 +298,10 @@ io::DiskStatus Disk::open(const io::DiskRequest& request, io::DiskResult& result
 io::DiskStatus Disk::remove(const Pending& pending) {
   const std::string& name = pending.request.name;
   if (!io::disk_name_allowed(name)) return io::DiskStatus::refused;
-  if (visible_names_.erase(name) == 0) return io::DiskStatus::not_found;
+  const auto found = visible_names_.find(name);
+  if (found == visible_names_.end()) return io::DiskStatus::not_found;
+  inodes_[found->second].removed = true;
+  visible_names_.erase(found);
   names_.push_back({.create = false,
                     .name = name,
                     .inode = kNoInode,
@@ -317,7 +324,8 @@ io::DiskStatus Disk::rename(const Pending& pending) {
                     .inode = found->second,
                     .serial = pending.serial,
                     .completed = completions_,
-                    .acknowledged = true});
+                    .acknowledged = true,
+                    .renames = true});
   visible_names_[request.new_name] = found->second;
   visible_names_.erase(request.name);
   return io::DiskStatus::ok;
@@ -333,8 +341,9 @@ io::DiskStatus Disk::change_name(const Pending& pending) {
 }
 
 void Disk::close(io::FileId file) {
+  const bool removed = inodes_[inode_of(file)].removed;
   std::erase_if(handles_, [file](const auto& handle) { return handle.first == file; });
-  collect();
+  if (removed) collect();
 }
 
 // ---- content ----------------------------------------------------------------------------------------------
@@ -392,40 +401,42 @@ void Disk::apply(Pages& image, const VolatileWrite& write) {
   }
 }
 
-void Disk::make_durable(File& file, const VolatileWrite& write) {
+void Disk::make_durable(File& file, VolatileWrite&& write) {
   for (std::size_t i = 0; i < write.pages.size(); ++i) {
     const std::uint64_t page = write.first_page + i;
-    if (page < file.durable.size() && !file.durable[page].empty()) file.before[page] = file.durable[page];
+    if (page >= file.durable.size()) break;
+    Page held = file.durable.set(page, std::move(write.pages[i]));
+    if (!held.empty()) file.before.set(page, std::move(held));
   }
-  apply(file.durable, write);
 }
 
 void Disk::sync(File& file, std::uint64_t covered) {
   std::size_t count = 0;
   while (count < file.writes.size() && file.writes[count].completed <= covered) {
-    make_durable(file, file.writes[count++]);
+    make_durable(file, std::move(file.writes[count++]));
   }
   file.writes.erase(file.writes.begin(), file.writes.begin() + static_cast<std::ptrdiff_t>(count));
   if (file.created <= covered) file.size_volatile = false;
 }
 
-// A file has one name: the new one takes the place of the old.
-void Disk::make_durable(const VolatileName& name) {
-  if (name.create) {
-    std::erase_if(durable_names_, [&](const auto& entry) { return entry.second == name.inode; });
-    durable_names_[name.name] = name.inode;
-  } else {
+// A file has one name: the new one takes the place of the old. True if a file may have lost its last one.
+bool Disk::make_durable(const VolatileName& name) {
+  if (!name.create) {
     durable_names_.erase(name.name);
+    return true;
   }
+  if (name.renames)
+    std::erase_if(durable_names_, [&](const auto& entry) { return entry.second == name.inode; });
+  return !durable_names_.insert_or_assign(name.name, name.inode).second;
 }
 
 void Disk::sync_directory(std::uint64_t covered) {
   std::size_t count = 0;
-  while (count < names_.size() && names_[count].completed <= covered) {
-    make_durable(names_[count++]);
-  }
+  bool nameless = false;
+  while (count < names_.size() && names_[count].completed <= covered)
+    nameless |= make_durable(names_[count++]);
   names_.erase(names_.begin(), names_.begin() + static_cast<std::ptrdiff_t>(count));
-  collect();
+  if (nameless) collect();
 }
 
 // ---- crash ------------------------------------------------------------------------------------------------
@@ -514,7 +525,7 @@ void Disk::crash_file(File& file, const DiskCrash& how) {
     const Fate fate = fate_of_write(write, how);
     if (fate == Fate::lost) continue;
     if (fate == Fate::partial) tear(write, file.durable, false);
-    make_durable(file, write);
+    make_durable(file, std::move(write));
   }
   file.writes.clear();
   if (file.size_volatile && how.loss) {
@@ -604,11 +615,12 @@ void Disk::install(const std::string& name, std::span<const std::byte> content, 
   REEL_CHECK(bytes > 0 && bytes <= kFileBytesMax);
   const std::uint64_t pages = (bytes + io::kSectorBytes - 1) / io::kSectorBytes;
   const Inode inode = new_inode(pages);
+  std::array<std::byte, io::kSectorBytes> last{};
+  std::ranges::copy(content.last(content.size() % io::kSectorBytes), last.begin());
   for (std::uint64_t i = 0; i * io::kSectorBytes < content.size(); ++i) {
     const auto sector = content.subspan(i * io::kSectorBytes);
+    const auto whole = sector.size() >= io::kSectorBytes ? sector.first(io::kSectorBytes) : std::span(last);
     // Somebody has written this, zeros too: so none of these pages is empty.
-    std::array<std::byte, io::kSectorBytes> whole{};
-    std::copy_n(sector.begin(), std::min(sector.size(), whole.size()), whole.begin());
     Page page = packed(whole);
     if (page.empty()) page = io::Bytes::copy_of(whole);
     inodes_[inode].durable.set(i, std::move(page));

@@ -79,7 +79,7 @@ class Disk {
     io::Instant done;          // when complete() is due, in world time
     std::uint64_t digest = 0;  // of the request
   };
-  [[nodiscard]] Submitted submit(io::DiskRequest request, io::Instant now);
+  [[nodiscard]] Submitted submit(io::DiskRequest&& request, io::Instant now);
   // The operation takes effect and its slot is free again.
   [[nodiscard]] io::DiskResult complete(std::uint32_t slot);
   // Everything in flight and every handle is gone. The counters learn which kinds changed anything.
@@ -174,11 +174,11 @@ class Disk {
     bool used = false;
     Pages visible;
     Pages durable;
-    std::vector<VolatileWrite> writes;  // not yet synced, in order of completion
-    std::map<std::uint64_t, Page>
-        before;  // what durable pages held before they were overwritten, unless zeros
+    std::vector<VolatileWrite> writes;         // not yet synced, in order of completion
+    Pages before;                              // what durable pages held before they were overwritten
     std::map<std::uint64_t, bool> unreadable;  // disk.latent: pages, and whether a read has met it
     bool size_volatile = false;                // created, and not synced since
+    bool removed = false;                      // its name was, at some time
     bool sparse = false;                       // its zeros take no space: a write may find none
     std::uint64_t created = 0;                 // completion of its create
     std::uint64_t serial = 0;                  // submission of its create
@@ -191,6 +191,7 @@ class Disk {
     std::uint64_t serial = 0;
     std::uint64_t completed = 0;
     bool acknowledged = true;
+    bool renames = false;
   };
   struct Pending {
     io::DiskRequest request;  // without its data
@@ -217,7 +218,7 @@ class Disk {
     Page shows;
   };
 
-  io::DiskResult finished(std::uint32_t slot, io::DiskResult result);
+  io::DiskStatus carry_out(Pending& pending, io::DiskResult& result);
   io::DiskStatus failure_of(const Pending& pending);
   bool met(FaultKind kind);
   void fail_write(const Pending& pending);
@@ -233,7 +234,7 @@ class Disk {
   io::DiskStatus remove(const Pending& pending);
   io::DiskStatus rename(const Pending& pending);
   io::DiskStatus change_name(const Pending& pending);
-  void make_durable(const VolatileName& name);
+  bool make_durable(const VolatileName& name);
   bool has_room(const Pending& write) const;
   void close(io::FileId file);
   io::DiskStatus read(const Pending& pending, io::DiskResult& result);
@@ -250,7 +251,7 @@ class Disk {
   void keep_what_was_confirmed();
   void lose_what_was_confirmed();
   static void apply(Pages& image, const VolatileWrite& write);
-  static void make_durable(File& file, const VolatileWrite& write);
+  static void make_durable(File& file, VolatileWrite&& write);
   void tear(VolatileWrite& write, const Pages& image, bool cached);
   Page damaged(const Page& before, const Page& after, std::uint64_t key);
   std::uint64_t draw(Choice kind, std::uint32_t place, std::uint64_t counter, std::uint64_t bound) {

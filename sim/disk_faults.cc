@@ -117,8 +117,8 @@ void Disk::fail_sync(const Pending& pending) {
     covered.push_back(std::move(file.writes.front()));
     file.writes.erase(file.writes.begin());
   }
-  for (const VolatileWrite& write : covered) {
-    if (draw(Choice::disk_fault, kGone, write.serial, 2) == 0) make_durable(file, write);
+  for (VolatileWrite& write : covered) {
+    if (draw(Choice::disk_fault, kGone, write.serial, 2) == 0) make_durable(file, std::move(write));
   }
   file.visible = file.durable;
   for (const VolatileWrite& write : file.writes) apply(file.visible, write);
@@ -211,18 +211,14 @@ void Disk::rot(const DiskSector& sector, FaultKind as) {
 }
 
 void Disk::lose_write(const DiskSector& sector) {
-  const File& file = inodes_[durable_inode(sector.file)];
-  const auto before = file.before.find(sector.page);
-  change(sector, before == file.before.end() ? Page() : before->second);
+  change(sector, inodes_[durable_inode(sector.file)].before[sector.page]);
   fired(FaultKind::disk_lost_write);
 }
 
 void Disk::misdirect_write(const DiskSector& from, const DiskSector& to) {
   REEL_CHECK(from != to);
   change(to, durable_page(from));
-  const File& file = inodes_[durable_inode(from.file)];
-  const auto before = file.before.find(from.page);
-  change(from, before == file.before.end() ? Page() : before->second);
+  change(from, inodes_[durable_inode(from.file)].before[from.page]);
   fired(FaultKind::disk_misdirect_write);
 }
 
@@ -234,9 +230,7 @@ void Disk::fail_reads(const DiskSector& sector) {
 void Disk::stale_once(const DiskSector& sector) {
   REEL_CHECK(settled(sector) && !misread_);
   const Inode inode = durable_inode(sector.file);
-  const auto before = inodes_[inode].before.find(sector.page);
-  misread_ = {FaultKind::disk_stale_read, inode, sector.page,
-              before == inodes_[inode].before.end() ? Page() : before->second};
+  misread_ = {FaultKind::disk_stale_read, inode, sector.page, inodes_[inode].before[sector.page]};
 }
 
 void Disk::misread_once(const DiskSector& sector, const DiskSector& other) {
@@ -318,9 +312,9 @@ void Disk::lose_what_was_confirmed() {
   };
   bool lied = false;
   for (File& file : inodes_) {
-    for (const VolatileWrite& write : file.writes) {
+    for (VolatileWrite& write : file.writes) {
       if (survives(write.serial, write.completed)) {
-        make_durable(file, write);
+        make_durable(file, std::move(write));
       } else {
         lied = lied || write.completed <= file.confirmed;
       }

@@ -35,8 +35,8 @@ void EventQueue::grow() {
 
 void EventQueue::schedule(io::Instant time, std::uint64_t tie, EventSlot slot) {
   constexpr std::uint64_t kSequenceMax = 1ull << 40;
-  REEL_CHECK(tie < (1u << 24) && sequence_ < kSequenceMax);
-  const Key key{time.ns, (tie << 40) | sequence_++, slot};
+  REEL_CHECK(time.ns >= 0 && tie < (1u << 24) && sequence_ < kSequenceMax);
+  const Key key{static_cast<std::uint64_t>(time.ns), (tie << 40) | sequence_++, slot};
   std::size_t hole = heap_.size();
   heap_.push_back(key);
   while (hole > 0) {
@@ -60,9 +60,14 @@ EventSlot EventQueue::pop(io::Instant* time) {
       const std::size_t child = 4 * hole + 1;
       if (child >= count) break;
       std::size_t least = child;
-      const std::size_t end = child + 4 < count ? child + 4 : count;
-      for (std::size_t other = child + 1; other < end; ++other) {
-        if (heap_[other].before(heap_[least])) least = other;
+      if (child + 4 <= count) {
+        const std::size_t left = child + (heap_[child + 1].before(heap_[child]) ? 1 : 0);
+        const std::size_t right = child + (heap_[child + 3].before(heap_[child + 2]) ? 3 : 2);
+        least = left + (heap_[right].before(heap_[left]) ? 1 : 0) * (right - left);
+      } else {
+        for (std::size_t other = child + 1; other < count; ++other) {
+          if (heap_[other].before(heap_[least])) least = other;
+        }
       }
       if (!heap_[least].before(moved)) break;
       heap_[hole] = heap_[least];
@@ -70,7 +75,7 @@ EventSlot EventQueue::pop(io::Instant* time) {
     }
     heap_[hole] = moved;
   }
-  *time = io::Instant{first.time};
+  *time = first.instant();
   return first.slot;
 }
 

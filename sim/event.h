@@ -84,29 +84,31 @@ class EventQueue {
     free_.push_back(slot);
   }
 
-  // tie: any 24 bits; equal times are ordered by it, and equal ties by the order of scheduling.
+  // time: from 0 on. tie: any 24 bits; equal times are ordered by it, and equal ties by the order of scheduling.
   void schedule(io::Instant time, std::uint64_t tie, EventSlot slot);
 
   // Every event that waits, with its time, in no order.
   template <class Visit>
   void visit(Visit&& visit) const {
-    for (const Key& key : heap_) visit(io::Instant{key.time}, chunks_[key.slot / kChunk][key.slot % kChunk]);
+    for (const Key& key : heap_) visit(key.instant(), chunks_[key.slot / kChunk][key.slot % kChunk]);
   }
 
   bool empty() const { return heap_.empty(); }
   std::size_t size() const { return heap_.size(); }
-  io::Instant next_time() const { return heap_.empty() ? io::kNever : io::Instant{heap_.front().time}; }
+  io::Instant next_time() const { return heap_.empty() ? io::kNever : heap_.front().instant(); }
   // Takes the first event; the queue is not empty.
   EventSlot pop(io::Instant* time);
 
  private:
   struct Key {
-    std::int64_t time;
+    std::uint64_t time;
     std::uint64_t order;  // tie in the upper 24 bits, sequence in the lower 40
     EventSlot slot;
-    bool before(const Key& other) const {
-      return time < other.time || (time == other.time && order < other.order);
-    }
+    io::Instant instant() const { return {static_cast<std::int64_t>(time)}; }
+    // As one number: which of four children is the first is nothing that a processor could guess.
+    __extension__ using Rank = unsigned __int128;
+    Rank rank() const { return Rank{time} << 64 | order; }
+    bool before(const Key& other) const { return rank() < other.rank(); }
   };
 
   static constexpr EventSlot kChunk = 256;

@@ -275,7 +275,7 @@ void Network::transmit(EventKind kind, std::uint32_t from, std::uint32_t to, std
     return;
   const bool twice =
       decisions.permille({Choice::net_duplicate, where, 0, counter}, used.faults.duplicate_permille);
-  for (int copy = 0; copy < (twice ? 2 : 1); ++copy) {
+  const auto launch = [&](io::Parcel one, bool duplicate) {
     const EventSlot slot = world_.queue_.make();
     Event& event = world_.queue_[slot];
     event.kind = kind;
@@ -286,9 +286,11 @@ void Network::transmit(EventKind kind, std::uint32_t from, std::uint32_t to, std
     event.a = a;
     event.b = b;
     event.digest = digest;
-    event.parcel = parcel;
-    schedule(used, where, slot, counter, copy != 0, wait_ns);
-  }
+    event.parcel = std::move(one);
+    schedule(used, where, slot, counter, duplicate, wait_ns);
+  };
+  if (twice) launch(parcel, false);
+  launch(std::move(parcel), twice);
   if (twice) world_.counters_.fire(FaultKind::net_duplicate);
 }
 
@@ -408,7 +410,7 @@ void Network::corrupt(std::uint32_t from, std::uint32_t to, std::uint64_t counte
   if (parcel.codec() != nullptr && parcel.codec() != &io::kBytesCodec) {
     ++counters_.encoded;
     const io::Bytes sent = parcel.encode();
-    io::Buffer arrived = io::Buffer::allocate(sent.size());
+    io::Buffer arrived = io::Buffer::allocate_unaligned(sent.size());
     std::copy(sent.span().begin(), sent.span().end(), arrived.data());
     const std::uint32_t where = place(from, to);
     Decisions& decisions = world_.decisions_;

@@ -27,12 +27,13 @@ class Pages {
     const std::vector<Page>& chunk = chunks_[number / kChunk];
     return chunk.empty() ? empty_ : chunk[number % kChunk];
   }
-  void set(std::uint64_t number, Page page) {
+  // Returns what was there.
+  Page set(std::uint64_t number, Page page) {
     REEL_ASSERT(number < size_);
     std::vector<Page>& chunk = chunks_[number / kChunk];
-    if (chunk.empty() && page.empty()) return;
+    if (chunk.empty() && page.empty()) return {};
     if (chunk.empty()) chunk.resize(kChunk);
-    chunk[number % kChunk] = std::move(page);
+    return std::exchange(chunk[number % kChunk], std::move(page));
   }
   // The number of each page that is not empty, in order.
   template <class Take>

@@ -47,7 +47,7 @@ std::uint64_t digest_of(const CrashOrder& order) {
 
 // ---- the ports of a life ----------------------------------------------------------------------------------
 
-io::Now World::LifePorts::now() const { return world_.now_at(machine_.id); }
+io::Now World::LifePorts::now() const { return world_.now_at(machine_); }
 
 void World::LifePorts::wake_at(io::Instant time) {
   if (!dead_) world_.wake_at(machine_, time);
@@ -288,9 +288,9 @@ std::vector<io::NodeId> World::machines(MachineRole role) const {
 namespace {
 // What has passed on a clock of this rate; rounded down, so it never runs ahead of the promised drift.
 std::int64_t passed(std::int64_t ns, std::int64_t rate_ppb) {
-  __extension__ using Wide = __int128;
+  constexpr std::int64_t kSecond = 1'000'000'000;
   if (rate_ppb == 0) return ns;
-  return ns + static_cast<std::int64_t>(static_cast<Wide>(ns) * rate_ppb / 1'000'000'000);
+  return ns + ns / kSecond * rate_ppb + ns % kSecond * rate_ppb / kSecond;  // no product leaves 64 bits
 }
 }  // namespace
 
@@ -317,8 +317,9 @@ io::Instant World::world_time(const Clocks& clock, io::Instant local) {
   return world;
 }
 
-io::Now World::now_at(io::NodeId id) const {
-  const Machine& asked = machine(id);
+io::Now World::now_at(io::NodeId id) const { return now_at(machine(id)); }
+
+io::Now World::now_at(const Machine& asked) const {
   const Clocks& clock = asked.clock;
   io::Instant shown = now_;
   if (shown < clock.frozen_until && shown > clock.frozen_from) [[unlikely]]
@@ -382,7 +383,7 @@ void World::queue_wake(Machine& machine) {
   schedule(machine.wake_queued, {Choice::tie, 2, machine.index, key.counter}, slot);
 }
 
-void World::submit(Machine& machine, io::DiskRequest request) {
+void World::submit(Machine& machine, io::DiskRequest&& request) {
   const Disk::Submitted submitted = machine.disk.submit(std::move(request), now_);
   fold(submitted.digest);
   const EventSlot slot = queue_.make();

@@ -255,7 +255,8 @@ class World {
 
   void wake_at(Machine& machine, io::Instant local);
   void queue_wake(Machine& machine);
-  void submit(Machine& machine, io::DiskRequest request);
+  io::Now now_at(const Machine& asked) const;
+  void submit(Machine& machine, io::DiskRequest&& request);
   static io::Instant local_time(const Clocks& clock, io::Instant world);
   static io::Instant world_time(const Clocks& clock, io::Instant local);
   void reckon_wake_anew(Machine& machine);

@@ -5,7 +5,7 @@
 
 namespace reel::io {
 // Prints "assertion failed: text (file:line)" and aborts. In a simulation the world's hook records the trace first.
-[[noreturn]] void assertion_failed(const char* text, const char* file, int line);
+[[noreturn, gnu::cold]] void assertion_failed(const char* text, const char* file, int line);
 // Called before the abort; nullptr for none. May leave by throwing: the simulator turns a failure into a finding.
 using AssertionHook = void (*)(const char* text, const char* file, int line);
 AssertionHook set_assertion_hook(AssertionHook hook);

@@ -57,4 +57,14 @@ Buffer Buffer::allocate(std::size_t size) {
   return buffer;
 }
 
+Buffer Buffer::allocate_unaligned(std::size_t size) {
+  REEL_ASSERT(size > 0);
+  Buffer buffer;
+  auto* owner = Inline::allocate(size);
+  buffer.owner_ = owner;
+  buffer.data_ = owner->content();
+  buffer.size_ = size;
+  return buffer;
+}
+
 }  // namespace reel::io

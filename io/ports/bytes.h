@@ -1,8 +1,10 @@
 // Bytes: an immutable, reference-counted slice. Copying and slicing share the owner and never copy content, so one
 // buffer can be a journal write, a message body to every peer and a cache line at once (copied once, design.md §2).
 // Buffer: its unique, writable past; sector-aligned so that it can be written with direct I/O; frozen exactly once.
-// Reference counts are atomic: content may be released on another thread. Content is never written after freeze().
+// Content may be released on another thread, and is never written after freeze().
 #pragma once
+
+#include <sys/single_threaded.h>
 
 #include <atomic>
 #include <cstddef>
@@ -20,15 +22,21 @@ inline constexpr std::size_t kSectorBytes = 4096;
 
 namespace detail {
 struct Owner {
-  std::atomic<std::uint32_t> references{1};
+  std::atomic<std::int32_t> references{1};
   void (*destroy)(Owner*) = nullptr;
 };
+// The count before. A locked instruction waits for every store before it; a process that never had a second thread needs none.
+inline std::int32_t count(Owner& owner, std::int32_t more, std::memory_order order) {
+  if (__libc_single_threaded == 0) return owner.references.fetch_add(more, order);
+  const std::int32_t before = owner.references.load(std::memory_order_relaxed);
+  owner.references.store(before + more, std::memory_order_relaxed);
+  return before;
+}
 inline void retain(Owner* owner) {
-  if (owner != nullptr) owner->references.fetch_add(1, std::memory_order_relaxed);
+  if (owner != nullptr) count(*owner, 1, std::memory_order_relaxed);
 }
 inline void release(Owner* owner) {
-  if (owner != nullptr && owner->references.fetch_sub(1, std::memory_order_acq_rel) == 1)
-    owner->destroy(owner);
+  if (owner != nullptr && count(*owner, -1, std::memory_order_acq_rel) == 1) owner->destroy(owner);
 }
 }  // namespace detail
 
@@ -115,6 +123,8 @@ class Buffer {
 
   // Content is uninitialised; the address is a multiple of kSectorBytes. Whoever writes it to disk fills all of it.
   [[nodiscard]] static Buffer allocate(std::size_t size);
+  // The same for what no disk gets: it takes no whole sector, and one allocation. The address is a multiple of 8.
+  [[nodiscard]] static Buffer allocate_unaligned(std::size_t size);
 
   std::byte* data() { return data_; }
   std::size_t size() const { return size_; }

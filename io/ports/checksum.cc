@@ -42,12 +42,4 @@ std::uint64_t digest64(std::span<const std::byte> content, std::uint64_t seed) {
   return XXH3_64bits_withSeed(content.data(), content.size(), seed);
 }
 
-std::uint64_t keyed_hash(std::uint64_t seed, std::initializer_list<std::uint64_t> key) {
-  Hasher hasher(seed ^ 0x2545f4914f6cdd1dull);
-  for (const std::uint64_t word : key) hasher.add(word);
-  // A last round, so that keys that differ in their last word differ in all bits.
-  hasher.add(key.size());
-  return hasher.value();
-}
-
 }  // namespace reel::io

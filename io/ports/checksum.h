@@ -22,8 +22,6 @@ struct Checksum {
 [[nodiscard]] Checksum checksum(std::span<const std::byte> first, std::span<const std::byte> second);
 // XXH3-64, for traces, tables and digests.
 [[nodiscard]] std::uint64_t digest64(std::span<const std::byte> content, std::uint64_t seed = 0);
-// A draw without state: the same key gives the same number, for ever, on every compiler.
-[[nodiscard]] std::uint64_t keyed_hash(std::uint64_t seed, std::initializer_list<std::uint64_t> key);
 
 // A running digest of small integers and byte strings: cheap (a multiply and a fold a word), order-sensitive.
 class Hasher {
@@ -42,5 +40,14 @@ class Hasher {
   __extension__ using Wide = unsigned __int128;
   std::uint64_t state_;
 };
+
+// A draw without state: the same key gives the same number, for ever, on every compiler.
+[[nodiscard]] constexpr std::uint64_t keyed_hash(std::uint64_t seed,
+                                                 std::initializer_list<std::uint64_t> key) {
+  Hasher hasher(seed ^ 0x2545f4914f6cdd1dull);
+  for (const std::uint64_t word : key) hasher.add(word);
+  // A last round, so that keys that differ in their last word differ in all bits.
+  return hasher.add(key.size()).value();
+}
 
 }  // namespace reel::io

@@ -31,6 +31,12 @@ struct Instant {
   friend constexpr Duration operator-(Instant a, Instant b) { return {a.ns - b.ns}; }
 };
 inline constexpr Instant kNever{INT64_MAX};
+// Without a branch, which std::min of a list has for each.
+template <class... Others>
+constexpr Instant earliest(Instant first, Others... others) {
+  ((first.ns = others.ns < first.ns ? others.ns : first.ns), ...);
+  return first;
+}
 
 // Nanoseconds since 1970-01-01 UTC, leap seconds smeared or not as the machine has it.
 struct WallTime {

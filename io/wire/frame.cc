@@ -39,7 +39,7 @@ void FieldWriter::text(std::string_view value) {
 }
 
 io::Bytes FieldWriter::frame(Kind kind) const {
-  io::Buffer buffer = io::Buffer::allocate(kFrameHeaderBytes + fields_.size() + blob_bytes_);
+  io::Buffer buffer = io::Buffer::allocate_unaligned(kFrameHeaderBytes + fields_.size() + blob_bytes_);
   std::byte* to = buffer.data();
   store(to, kVersion, 1);
   store(to + 1, static_cast<std::uint8_t>(kind), 1);

@@ -45,14 +45,11 @@ void Appender::cut_chunk() {
 
 void Appender::pump(const io::Now& now, Calls& out) {
   if (failure_) return;
-  for (const Chunk& chunk : chunks_) {
-    if (chunk.call.value != 0 && chunk.expires <= now.monotonic) {
-      ++repeats_.timed_out;
-      silent_[target_] = true;
-      untouched_ = false;
-      fall_back(NodeId(), options_.backoff_min, now, out);
-      break;
-    }
+  if (first_expiry() <= now.monotonic) {
+    ++repeats_.timed_out;
+    silent_[target_] = true;
+    untouched_ = false;
+    fall_back(NodeId(), options_.backoff_min, now, out);
   }
   if (now.monotonic < resume_at_) return;
   for (Chunk& chunk : chunks_) {
@@ -249,17 +246,23 @@ void Appender::fall_back(NodeId hint, io::Duration at_least, const io::Now& now,
 
 io::Instant Appender::deadline() const {
   if (failure_) return io::kNever;
-  io::Instant earliest = io::kNever;
-  const bool room = in_flight_ < window();
-  bool waiting = !staged_ends_.empty() && room;
-  for (const Chunk& chunk : chunks_) {
-    if (chunk.call.value != 0) {
-      earliest = std::min(earliest, chunk.expires);
-    } else if (!chunk.done && room) {
-      waiting = true;
-    }
+  const auto is_unsent = [](const Chunk& chunk) { return chunk.call.value == 0 && !chunk.done; };
+  const bool waiting =
+      in_flight_ < window() && (!staged_ends_.empty() || std::ranges::any_of(chunks_, is_unsent));
+  return io::earliest(first_expiry(), waiting ? resume_at_ : io::kNever);
+}
+
+// Of the calls in flight. They are few, and mostly stand first; after a failure hundreds of chunks may wait behind them.
+io::Instant Appender::first_expiry() const {
+  io::Instant first = io::kNever;
+  std::uint32_t left = in_flight_;
+  for (auto chunk = chunks_.begin(); left > 0 && chunk != chunks_.end(); ++chunk) {
+    if (chunk->call.value == 0) continue;
+    first = io::earliest(first, chunk->expires);
+    --left;
   }
-  return waiting ? std::min(earliest, resume_at_) : earliest;
+  REEL_ASSERT(left == 0);
+  return first;
 }
 
 }  // namespace reel::client

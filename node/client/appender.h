@@ -105,6 +105,7 @@ class Appender {
   void take_back(Chunk& chunk);
   // How many calls may be in flight.
   std::uint32_t window() const;
+  io::Instant first_expiry() const;
   Chunk* find(io::CallId call);
   void on_error(Chunk& chunk, const CallError& error, const io::Now& now, Calls& out);
 

@@ -72,14 +72,15 @@ void Driver::flush() {
   if (appender_) appender_->pump(now, calls_);
   if (submitter_) submitter_->pump(now, calls_);
   for (auto& reader : readers_) reader->pump(now, calls_);
-  std::vector<OutgoingCall> calls;
-  calls.swap(calls_.calls());
+  std::vector<OutgoingCall> calls = std::exchange(calls_.calls(), std::move(spare_calls_));
   std::vector<io::CallId> cancels;
   cancels.swap(calls_.cancels());
   for (const io::CallId cancelled : cancels) ports_.remote.cancel(cancelled);
   for (OutgoingCall& outgoing : calls) {
     ports_.remote.call(outgoing.to, outgoing.call, io::Parcel::of(std::move(outgoing.body), call_codec_));
   }
+  calls.clear();
+  spare_calls_ = std::move(calls);
   io::Instant next = alarm_;
   if (appender_) next = std::min(next, appender_->deadline());
   if (submitter_) {

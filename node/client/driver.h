@@ -56,6 +56,7 @@ class Driver : public io::Host {
   io::Ports& ports_;
   const io::ParcelCodec& call_codec_;
   Calls calls_;
+  std::vector<OutgoingCall> spare_calls_;  // empty, for its capacity
   std::optional<Appender> appender_;
   std::optional<Submitter> submitter_;
   std::vector<std::unique_ptr<Reader>> readers_;

@@ -60,6 +60,9 @@ class Journal::Impl {
   void forget(GroupId group, Index first);
   Lsn restart(GroupId group, Index first);
   std::optional<GroupId> pinned_by() const;
+  bool is_pressed(std::uint64_t bytes_max) const {
+    return bytes() > bytes_max || waits_for_space_ || lets_go();
+  }
   std::uint64_t bytes_kept_for(GroupId group) const;
   std::optional<Location> find(GroupId group, Index index) const;
   io::FileId begin_read(std::uint64_t file_sequence);
@@ -141,6 +144,7 @@ class Journal::Impl {
   // The next record has no place before there is another file.
   bool is_stuck() const { return is_last() && !queue_.empty() && plan().records == 0; }
   JournalFile& file_at(std::uint64_t sequence);
+  Places& places_of(GroupId group, Index first);
   Plan plan() const;
   bool form(node::DiskQueue& out);
   void write_batch(const Plan& plan, node::DiskQueue& out);
@@ -223,11 +227,17 @@ Journal::Impl::Impl(const Options& options, const Stamp& stamp, Recovered recove
 
 // ---- in
 
+// Of a group that has none yet they begin with `first`.
+Journal::Impl::Places& Journal::Impl::places_of(GroupId group, Index first) {
+  const auto [it, fresh] = groups_.try_emplace(group);
+  if (fresh) it->second.first = first;
+  return it->second;
+}
+
 Lsn Journal::Impl::append(GroupId group, const EntryIdentity& identity, Body body) {
   REEL_ASSERT(identity.size == body.payload().size() && identity.size <= payload_bytes_max(options_));
   REEL_ASSERT(group.value != 0 && body.header_ != nullptr);
-  auto [it, fresh] = groups_.try_emplace(group, Places{identity.index, {}, Lsn(0), {}});
-  Places& places = it->second;
+  Places& places = places_of(group, identity.index);
   REEL_ASSERT(identity.index == places.first + places.at.size());
   const Lsn lsn = ++last_;
   Queued queued{lsn, {group, RecordKind::entry, identity, 0, places.last_lsn, {}}, std::move(body)};
@@ -243,8 +253,7 @@ Lsn Journal::Impl::append(GroupId group, const EntryIdentity& identity, Body bod
 
 Lsn Journal::Impl::truncate(GroupId group, Index from) {
   REEL_ASSERT(group.value != 0 && from.value != 0);
-  auto [it, fresh] = groups_.try_emplace(group, Places{from, {}, Lsn(0), {}});
-  Places& places = it->second;
+  Places& places = places_of(group, from);
   REEL_ASSERT(from >= places.first);
   if (from - places.first < places.at.size()) places.at.resize(from - places.first);
   const Lsn lsn = ++last_;
@@ -460,9 +469,9 @@ Journal::Impl::Plan Journal::Impl::plan() const {
   return plan;
 }
 
-// Forms one batch, or rolls to the next file; false if neither is possible now.
+// Forms one batch of what is queued, or rolls to the next file; false if neither is possible now.
 bool Journal::Impl::form(node::DiskQueue& out) {
-  if (queue_.empty() || flights_.size() >= options_.batches_in_flight_max) return false;
+  if (flights_.size() >= options_.batches_in_flight_max) return false;
   if (!flights_.empty() && REEL_BUGGIFY(options_.rare, "journal.small_window", next_batch_)) return false;
   const bool ready = current_ + 1 < files_.size() && current().identities_used > 0;
   if (ready && REEL_BUGGIFY(options_.rare, "journal.rolls_early", next_batch_, current().sequence)) roll();
@@ -495,6 +504,9 @@ void Journal::Impl::write_batch(const Plan& plan, node::DiskQueue& out) {
   flight.batch = next_batch_;
   flight.file = file.file;
   flight.file_sequence = file.sequence;
+  flight.writes.reserve(2);
+  flight.placed.reserve(plan.records);
+  batch.records.reserve(plan.records);
   write_bodies(batch, plan, flight, out);
   for (std::size_t i = 0; i < plan.records; ++i) {
     Queued& queued = queue_.front();
@@ -538,6 +550,7 @@ void Journal::Impl::write_bodies(const IdentitySector& batch, const Plan& plan, 
   write.file = flight.file;
   write.offset = batch.body_offset;
   write.length = plan.body_bytes;
+  write.data.reserve(plan.records);
   std::uint64_t at = batch.body_offset;
   for (std::size_t i = 0; i < plan.records; ++i) {
     Queued& queued = queue_[i];
@@ -597,7 +610,7 @@ bool Journal::Impl::lacks_space() const {
 void Journal::Impl::pump(node::DiskQueue& out) {
   if (failure_) return;
   if (is_to_roll() && !is_last()) roll();
-  while (form(out)) {
+  while (!queue_.empty() && form(out)) {
   }
   ask_for_files(out);
   give_back(out);
@@ -814,6 +827,7 @@ bool Journal::lets_go() const { return impl_->lets_go(); }
 PageTable* Journal::superblock(node::DiskQueue& out) { return impl_->superblock(out); }
 void Journal::forget(GroupId group, Index first) { impl_->forget(group, first); }
 Lsn Journal::restart(GroupId group, Index first) { return impl_->restart(group, first); }
+bool Journal::is_pressed(std::uint64_t bytes_max) const { return impl_->is_pressed(bytes_max); }
 std::optional<GroupId> Journal::pinned_by() const { return impl_->pinned_by(); }
 std::uint64_t Journal::bytes_kept_for(GroupId group) const { return impl_->bytes_kept_for(group); }
 

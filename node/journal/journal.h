@@ -282,6 +282,8 @@ class Journal {
   std::uint64_t bytes() const;  // of all files, spare ones included
   std::uint64_t files() const;  // without them
 
+  // The oldest file had better go: the journal is larger than that, or waits for space, or lets a file go.
+  bool is_pressed(std::uint64_t bytes_max) const;
   // Whose entries keep the oldest file: forget() of this one first. nullopt if it takes batches still.
   std::optional<GroupId> pinned_by() const;
   // Of all files from the one with the group's oldest entry on: what must stay for its sake. 0 if it has none.

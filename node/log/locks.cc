@@ -9,10 +9,9 @@ namespace reel::log {
 namespace {
 
 template <class Item>
-Item* zeroed(std::uint64_t count) {
-  auto* memory = static_cast<Item*>(std::calloc(count, sizeof(Item)));
+Item* allocated(void* memory) {
   REEL_CHECK(memory != nullptr);
-  return memory;
+  return static_cast<Item*>(memory);
 }
 
 // True if a change by `id` is news to a client that had applied everything up to `based_on`.
@@ -40,8 +39,9 @@ void LockTable::reserve() {
   std::uint64_t places = 4;
   while (places < std::uint64_t{keys_max_} * 2) places *= 2;  // at most half full, so probing stays short
   mask_ = places - 1;
-  places_.reset(zeroed<Slot>(places));
-  changes_.reset(zeroed<Change>(std::uint64_t{keys_max_} + 1));
+  places_.reset(allocated<Slot>(std::calloc(places, sizeof(Slot))));
+  // A slot is written before it is read; and tcmalloc's calloc would touch every page.
+  changes_.reset(allocated<Change>(std::malloc((std::uint64_t{keys_max_} + 1) * sizeof(Change))));
 }
 
 // Where the key is, or would be.

@@ -117,9 +117,11 @@ SessionTable::Kept& SessionTable::open(const SessionId& id) {
 
 // Puts the session that was used last among the greedy ones, or takes it away from them.
 void SessionTable::place(Kept& newest) {
+  const bool greedy = newest.session.runs() > share();
+  if (greedy && newest.greedy) return greedy_.splice(greedy_.end(), greedy_, *newest.greedy);
   if (newest.greedy) greedy_.erase(*newest.greedy);
   newest.greedy.reset();
-  if (newest.session.runs() > share()) newest.greedy = greedy_.insert(greedy_.end(), &newest);
+  if (greedy) newest.greedy = greedy_.insert(greedy_.end(), &newest);
 }
 
 void SessionTable::shorten() {

@@ -6,11 +6,6 @@
 
 namespace reel::raft {
 
-const EntryIdentity& IdentityLog::at(Index index) const {
-  REEL_ASSERT(index > base_.index && index <= last_index());
-  return items_[head_ + (index.value - base_.index.value - 1)];
-}
-
 void IdentityLog::truncate(Index from) {
   REEL_ASSERT(from > base_.index && from <= last_index());
   items_.resize(head_ + (from.value - base_.index.value - 1));

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "io/ports/assert.h"
 #include "node/types.h"
 
 namespace reel::raft {
@@ -26,7 +27,10 @@ class IdentityLog {
   bool empty() const { return head_ == items_.size(); }
   std::size_t size() const { return items_.size() - head_; }
   // Requires base().index < index <= last_index().
-  const EntryIdentity& at(Index index) const;
+  const EntryIdentity& at(Index index) const {
+    REEL_ASSERT(index > base_.index && index <= last_index());
+    return items_[head_ + (index.value - base_.index.value - 1)];
+  }
   std::span<const EntryIdentity> entries() const { return std::span(items_).subspan(head_); }
 
   void push_back(const EntryIdentity& entry) { items_.push_back(entry); }

@@ -7,8 +7,6 @@
 
 namespace reel::raft {
 
-Term Core::term_at(Index index) const { return id_at(index).term; }
-
 EntryId Core::id_at(Index index) const { return index == base().index ? base() : log_.at(index).id(); }
 
 // By Log Matching (Raft §5.3), everything before it is then equal too. What lies before the base is committed, and whoever

@@ -255,13 +255,11 @@ void Core::save_hard_state(Output& out) {
 // Rule: term and vote are durable before anybody hears of a vote or an acknowledgement given in them (S18).
 Ticket Core::promise_ticket() const { return hard_state_durable() ? Ticket() : hard_ticket_; }
 
-void Core::send(NodeId to, PeerBody body, Output& out, Ticket after_append, Ticket after_hard_state) {
+void Core::send(NodeId to, PeerBody&& body, Output& out, Ticket after_append, Ticket after_hard_state) {
   REEL_ASSERT(to != options_.self);
   out.push_back(Outgoing{
       to, after_append, after_hard_state, {options_.group, term(), options_.incarnation, std::move(body)}});
 }
-
-bool Core::has_committed_in_term() const { return commit_.value > 0 && term_at(commit_) == term(); }
 
 std::optional<EntryIdentity> Core::at(Index index) const {
   if (index < first_index() || index > last_index()) return {};

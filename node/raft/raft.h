@@ -282,7 +282,8 @@ class Core {
   const std::vector<ConfigurationAt>& configurations() const { return configurations_; }
   std::span<const EntryIdentity> log() const { return log_.entries(); }  // log()[0] has first_index()
   std::optional<EntryIdentity> at(Index index) const;                    // nullopt outside the log
-  Term term_at(Index index) const;                  // requires base().index <= index <= last_index()
+  // Requires base().index <= index <= last_index().
+  Term term_at(Index index) const { return index == base().index ? base().term : log_.at(index).term; }
   Index durable_index() const { return durable_; }  // own log is durable up to here
   // Leader only; in order of node id; without this node.
   const std::vector<std::pair<NodeId, Progress>>& progress() const { return progress_; }
@@ -291,7 +292,7 @@ class Core {
   bool quorum_is_active() const;
   // True once an entry of the own term is committed: then the state machine's knowledge is complete (Raft
   // §8).
-  bool has_committed_in_term() const;
+  bool has_committed_in_term() const { return commit_.value > 0 && term_at(commit_) == term(); }
   bool commits_paused() const { return commits_paused_; }
   // A leader was heard of within the contact timer, or this node is one: votes are refused (stickiness).
   bool in_contact() const { return contact_ || role_ == Role::leader; }
@@ -358,7 +359,7 @@ class Core {
   void set_contact(bool contact, Output& out);
   void save_hard_state(Output& out);
   Ticket promise_ticket() const;
-  void send(NodeId to, PeerBody body, Output& out, Ticket after_append = {}, Ticket after_hard_state = {});
+  void send(NodeId to, PeerBody&& body, Output& out, Ticket after_append = {}, Ticket after_hard_state = {});
 
   // ---- repair.cc: entries whose bodies are damaged
   std::vector<EntryId> questions() const;

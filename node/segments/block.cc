@@ -131,7 +131,7 @@ std::expected<Bytes, DecodeError> Decompressor::decompress(const BlockHead& head
   if (head.codec == Codec::none) return stored;
   if (!context_) context_.reset(ZSTD_createDCtx());
   REEL_CHECK(context_ != nullptr);
-  io::Buffer raw = io::Buffer::allocate(head.raw_bytes);
+  io::Buffer raw = io::Buffer::allocate_unaligned(head.raw_bytes);
   const std::size_t size =
       ZSTD_decompressDCtx(context_.get(), raw.data(), raw.size(), stored.data(), stored.size());
   if (ZSTD_isError(size) != 0 || size != raw.size()) return std::unexpected(DecodeError::malformed);
