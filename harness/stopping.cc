@@ -18,6 +18,7 @@ constexpr const char* kNoSnapshot = "node.stopped_by.no_snapshot";
 constexpr const char* kForgetting = "node.stopped_by.forgetting";
 constexpr const char* kLater = "node.stopped_by.later_version";
 constexpr const char* kOldSuperblock = "node.stopped_by.an_old_superblock";
+constexpr const char* kGap = "node.stopped_by.a_gap_in_a_log";
 constexpr const char* kTables = "node.stopped_by.failed_tables";
 
 struct Phrase {
@@ -29,6 +30,7 @@ constexpr Phrase kPhrases[] = {
     {"this node has forgotten what it promised", kForgetting},
     {"newer version", kLater},
     {"is newer than the superblock", kOldSuperblock},
+    {"an entry does not follow its group's last one", kGap},
     {"there is no such file in the data directory", kNoDirectory},
     {"belongs to another place", kMisplaced},
     {"under a wrong name", kMisplaced},
@@ -100,6 +102,7 @@ constexpr Explanation kExplanations[] = {
     {FaultKind::disk_lying_sync, kMisplaced, true},  // a file has its old name again
     {FaultKind::disk_lying_sync, kNoSnapshot, true},
     {FaultKind::disk_lying_sync, kOldSuperblock, true},
+    {FaultKind::disk_lying_sync, kGap, true},  // the manifest that said where a snapshot ends is gone
 };
 
 }  // namespace
