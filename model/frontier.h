@@ -21,6 +21,7 @@ struct BasicConfiguration {
   Set spent;   // open operations that are in the order
   State state = 0;
   std::uint32_t trail = 0;  // where its order is written down; 0: nowhere
+  bool unseen = false;      // its order ends with an open operation; not compared
 };
 
 template <class Set>

@@ -119,6 +119,11 @@ std::uint64_t BasicLinearizabilityChecker<Set>::touches(const Operation& operati
   return model_.touches == nullptr ? UINT64_MAX : model_.touches(model_.context, operation);
 }
 
+template <class Set>
+bool BasicLinearizabilityChecker<Set>::is_blind(const Operation& operation) const {
+  return model_.blind != nullptr && model_.blind(model_.context, operation);
+}
+
 // ---- calls
 
 template <class Set>
@@ -129,6 +134,7 @@ void BasicLinearizabilityChecker<Set>::admit_closed(Handle handle, Pending& oper
   operation.slot = static_cast<std::uint16_t>(slot);
   if (slot == closed_.size()) closed_.emplace_back();
   closed_[slot] = {operation.operation, handle, {}, touches(operation.operation)};
+  if (is_blind(operation.operation)) closed_blind_.add(slot);
   if (!model_.pure(model_.context, operation.operation)) return;
   pure_.add(slot);
   for (auto& member : current_.members()) {
@@ -155,6 +161,7 @@ void BasicLinearizabilityChecker<Set>::admit_open(Handle handle, Operation opera
   open_used_.add(slot);
   if (slot == open_.size()) open_.emplace_back();
   open_[slot] = {operation, handle, twins, touches(operation)};
+  if (is_blind(operation)) open_blind_.add(slot);
 }
 
 // What every explanation has spent cannot be spent again: its slot is free.
@@ -167,6 +174,7 @@ void BasicLinearizabilityChecker<Set>::reclaim_spent() {
   if (everywhere.empty()) return;
   for (auto& member : current_.members()) member.configuration.spent -= everywhere;
   open_used_ -= everywhere;
+  open_blind_ -= everywhere;
   open_used_.for_each([&](unsigned slot) { open_[slot].earlier_twins -= everywhere; });
 }
 
@@ -197,6 +205,7 @@ void BasicLinearizabilityChecker<Set>::on_return(Handle handle, unsigned slot) {
     return;
   }
   closed_used_.remove(slot);
+  closed_blind_.remove(slot);
   pure_.remove(slot);
   std::swap(current_, next_);
   result_.configurations_max = std::max<std::uint64_t>(result_.configurations_max, current_.alive());
@@ -233,20 +242,27 @@ void BasicLinearizabilityChecker<Set>::find_dependents(unsigned slot) {
 // Every dependent that is called and not placed may come next: all that returned before are placed.
 template <class Set>
 void BasicLinearizabilityChecker<Set>::expand(const Configuration& from, unsigned slot) {
-  (closed_dependents_ - from.placed).for_each([&](unsigned closed) {
+  Slots closed_next = closed_dependents_ - from.placed;
+  Slots open_next = open_dependents_ - from.spent;
+  if (from.unseen) {
+    // P7: the configuration that this one came of gets to the same state by them, and has spent less.
+    closed_next -= closed_blind_;
+    open_next -= open_blind_;
+  }
+  closed_next.for_each([&](unsigned closed) {
     const State state = step(from.state, closed_[closed].operation);
     if (state == kRefused) return;
     Configuration to{from.placed, from.spent, state, from.trail};
     to.placed.add(closed);
     arrive(to, closed_[closed], slot);
   });
-  (open_dependents_ - from.spent).for_each([&](unsigned open) {
+  open_next.for_each([&](unsigned open) {
     // P3: in any order in which this one is spent and an earlier equal one is not, the two may be swapped.
     if (!open_[open].earlier_twins.is_subset_of(from.spent)) return;
     const State state = step(from.state, open_[open].operation);
     // P2: leaving it out here gives the same state and keeps it for later.
     if (state == kRefused || state == from.state) return;
-    Configuration to{from.placed, from.spent, state, from.trail};
+    Configuration to{from.placed, from.spent, state, from.trail, true};
     to.spent.add(open);
     arrive(to, open_[open], slot);
   });
@@ -258,6 +274,7 @@ void BasicLinearizabilityChecker<Set>::arrive(Configuration& to, const Active& p
   // its front.
   const Slots gained = settled(to.state, pure_ - to.placed);
   to.placed |= gained;
+  to.unseen = to.unseen && gained.empty();
   const bool past = to.placed.has(slot);
   to.placed.remove(slot);
   Configuration* kept = (past ? next_ : reached_).insert(to, pure_);

@@ -13,6 +13,7 @@
 //   P5  open operations that are pure or idle are dropped at once: they constrain nothing
 //   P6  in front of an operation that returns, only those are placed that it depends on, directly or through others that are
 //       pending: all that commute with these can be placed at a later return as well
+//   P7  no blind operation is placed right behind an open one: it would hide that one from everybody
 // A model may refuse more than it must where it has evidence (sequential.h, key_value.h): what can no longer lead to an outcome
 // that is known is not followed.
 //
@@ -121,6 +122,7 @@ class BasicLinearizabilityChecker {
   Slots settled(State state, const Slots& candidates);
   State step(State state, const Operation& operation);
   std::uint64_t touches(const Operation& operation) const;
+  bool is_blind(const Operation& operation) const;
   void give_up(WhyUnknown why, Handle handle);
 
   std::uint32_t link(std::uint32_t before, Handle handle);
@@ -141,8 +143,10 @@ class BasicLinearizabilityChecker {
   std::vector<Active> closed_;  // by slot, as far as one was ever used
   Slots closed_used_;
   Slots pure_;
+  Slots closed_blind_;
   std::vector<Active> open_;  // likewise
   Slots open_used_;
+  Slots open_blind_;
 
   Slots closed_dependents_;  // during a return: who may have to be placed in front of it
   Slots open_dependents_;

@@ -28,6 +28,8 @@ bool register_pure(void*, const Operation& operation) {
   return failed || operation.input.first == operation.input.second;
 }
 
+bool register_blind(void*, const Operation& operation) { return operation.verb == register_verb::kWrite; }
+
 bool never_idle(void*, const Operation&) { return false; }
 
 bool log_pure(void*, const Operation& operation) { return operation.verb != log_verb::kAppend; }
@@ -38,11 +40,12 @@ constexpr std::uint64_t kKnownIdsMax = 1u << 28;
 }  // namespace
 
 SequentialModel register_model(State initial) {
-  return {"register", initial, nullptr, register_step, register_pure, never_idle};
+  return {"register", initial, nullptr, register_step, register_pure, never_idle, nullptr, register_blind};
 }
 
 SequentialModel cas_register_model(State initial) {
-  return {"cas-register", initial, nullptr, register_step, register_pure, never_idle};
+  return {"cas-register", initial,    nullptr, register_step,
+          register_pure,  never_idle, nullptr, register_blind};
 }
 
 std::uint64_t log_digest(std::uint64_t before, std::uint64_t value) {

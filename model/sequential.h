@@ -30,6 +30,8 @@ struct SequentialModel {
   // Which parts of the state the operation may read or change, as bits; nullptr: all. Two that share no bit commute, whatever
   // came of them, in every state.
   std::uint64_t (*touches)(void* context, const Operation& operation) = nullptr;
+  // True if the operation leads from every state to one and the same, as a register's write does; nullptr: none does.
+  bool (*blind)(void* context, const Operation& operation) = nullptr;
 };
 
 // ---- a register, with or without compare-and-set
