@@ -187,18 +187,7 @@ constexpr NoticeRule kRules[] = {
 
 std::span<const NoticeRule> notice_rules() { return kRules; }
 
-void Noticed::look(io::Instant now) {
-  fires_ = counters_.fires();
-  for (std::size_t kind = 0; kind < sim::kFaultKinds; ++kind) {
-    const std::uint64_t fired = counters_[static_cast<FaultKind>(kind)].fired;
-    if (fired == fired_[kind]) continue;
-    fired_[kind] = fired;
-    fired_at_[kind] = now;
-  }
-}
-
 void Noticed::marked(std::string_view name, io::Instant now, bool deliberate) {
-  at(now);
   auto found = marks_.find(name);
   if (found == marks_.end()) {
     found = marks_.try_emplace(std::string(name)).first;
@@ -211,8 +200,8 @@ void Noticed::marked(std::string_view name, io::Instant now, bool deliberate) {
   for (const NoticeRule* rule : found->second.rules) {
     const auto kind = static_cast<std::size_t>(rule->kind);
     const bool soon = credulous_ && now - fired_at_[kind] <= kNoticedWithin;
-    if (fired_[kind] == 0 || !(soon || rule->names_its_cause)) continue;
-    if (counters_[rule->kind].noticed < fired_[kind]) counters_.notice(rule->kind);
+    const sim::FaultCount& count = counters_[rule->kind];
+    if ((soon || rule->names_its_cause) && count.noticed < count.fired) counters_.notice(rule->kind);
   }
 }
 

@@ -36,11 +36,8 @@ class Noticed {
   Noticed(sim::FaultCounters& counters, bool rare_branches)
       : counters_(counters), credulous_(!rare_branches) {}
 
-  // To be called after every event: remembers when each kind fired last.
-  void at(io::Instant now) {
-    if (counters_.fires() != fires_) [[unlikely]]
-      look(now);
-  }
+  // To be told of each firing that the counters count.
+  void fired(sim::FaultKind kind, io::Instant now) { fired_at_[static_cast<std::size_t>(kind)] = now; }
   // `deliberate`: clients may have caused it for no reason; then it is counted, and nobody is credited.
   void marked(std::string_view name, io::Instant now, bool deliberate = false);
   void storm_is_over() { credulous_ = false; }
@@ -52,12 +49,9 @@ class Noticed {
     std::uint64_t count = 0;
     std::vector<const NoticeRule*> rules;
   };
-  void look(io::Instant now);
 
   sim::FaultCounters& counters_;
   bool credulous_;
-  std::uint64_t fires_ = 0;
-  std::array<std::uint64_t, sim::kFaultKinds> fired_{};
   std::array<io::Instant, sim::kFaultKinds> fired_at_{};
   std::map<std::string, Mark, std::less<>> marks_;
 };

@@ -115,13 +115,13 @@ TEST(Noticed, CountsOnlySoonAfterAFiringAndOnceForEach) {
   noticed.marked(mark, now);
   EXPECT_EQ(counters[kind].noticed, 0u);
   counters.fire(kind, 0);
-  noticed.at(now);
+  noticed.fired(kind, now);
   noticed.marked(mark, now + io::milliseconds(10));
   noticed.marked(mark, now + io::milliseconds(20));
   EXPECT_EQ(counters[kind].noticed, 1u) << "one firing, one notice";
   EXPECT_EQ(counters[FaultKind::net_isolate].noticed, 0u) << "did not fire";
   counters.fire(kind, 0);
-  noticed.at(now);
+  noticed.fired(kind, now);
   noticed.marked(mark, now + kNoticedWithin + io::milliseconds(1));
   EXPECT_EQ(counters[kind].noticed, 1u) << "too late";
   EXPECT_EQ(noticed.marks().at(mark), 4u);

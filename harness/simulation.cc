@@ -261,7 +261,6 @@ void Simulation::on_event(const sim::EventRecord& record) {
     if (forgot) oracles_->forgot(record.machine);
   }
   if (record.kind == sim::EventKind::crash) oracles_->crashed(record.machine);
-  noticed_->at(record.time);
   if (record.kind == sim::EventKind::crash && record.machine.value <= voters_.size()) {
     situations_->down(record.machine, record.time);
   }
@@ -272,6 +271,7 @@ void Simulation::on_event(const sim::EventRecord& record) {
 }
 
 void Simulation::on_firing(sim::FaultKind kind, std::uint32_t machine) {
+  noticed_->fired(kind, world_->time());
   situations_->struck(kind, world_->id_of(machine), world_->time());
 }
 

@@ -140,18 +140,14 @@ class FaultCounters {
   // `machine`: the index of whom it struck; of a parcel, of who sent it.
   void fire(FaultKind kind, std::uint32_t machine) {
     ++(*this)[kind].fired;
-    ++fires_;
     if (listener_ != nullptr) listener_->on_firing(kind, machine);
   }
   void notice(FaultKind kind) { ++(*this)[kind].noticed; }
   void downgrade(FaultKind kind) { ++(*this)[kind].downgraded; }
   FaultCounters& operator+=(const FaultCounters& other) {
     for (std::size_t kind = 0; kind < kFaultKinds; ++kind) counts_[kind] += other.counts_[kind];
-    fires_ += other.fires_;
     return *this;
   }
-  // How often fire() was called: a cheap way to see that something happened.
-  std::uint64_t fires() const { return fires_; }
   std::uint64_t fired_total() const {
     std::uint64_t total = 0;
     for (const FaultCount& count : counts_) total += count.fired;
@@ -160,7 +156,6 @@ class FaultCounters {
 
  private:
   std::array<FaultCount, kFaultKinds> counts_{};
-  std::uint64_t fires_ = 0;
   FiringListener* listener_ = nullptr;
 };
 
