@@ -81,6 +81,7 @@ enum class ClientKind : std::uint8_t {
 struct ClientShape {
   ClientKind kind = ClientKind::counted;
   std::uint64_t total = 0;
+  std::optional<std::uint64_t> after_storm;  // of those, at most so many are begun when it is over
   std::uint32_t burst = 1;
   io::Duration think_mean;
   std::uint32_t bytes_max = 64;

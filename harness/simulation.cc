@@ -423,15 +423,17 @@ void Simulation::storm() {
   if (!over()) end_load();
 }
 
-// Whoever submits by the clock submits no more; what it has submitted is to be answered. What it got until now is judged.
+// What was submitted is to be answered, whatever is not begun any more. What clients that submit by the clock got until now is judged.
 void Simulation::end_load() {
   std::vector<model::ClientLoad> loads;
-  for (std::size_t i = 0; i < overload_memories_.size(); ++i) {
-    if (overload_memories_[i] == nullptr || !takes_part(NodeId(kFirstClient + i))) continue;
-    const OverloadMemory& load = *overload_memories_[i];
+  for (std::size_t i = 0; i < append_memories_.size(); ++i) {
+    const std::optional<std::uint64_t> more = shape_.appenders[i].after_storm;
+    if (!more || !takes_part(NodeId(kFirstClient + i))) continue;
     AppendMemory& memory = *append_memories_[i];
-    memory.stopped = true;
-    append_totals_[i] = memory.submitted.value;
+    append_totals_[i] = std::min(append_totals_[i], memory.submitted.value + *more);
+    memory.total = append_totals_[i];
+    if (overload_memories_[i] == nullptr) continue;
+    const OverloadMemory& load = *overload_memories_[i];
     loads.push_back({NodeId(kFirstClient + i), load.greedy, memory.submitted.value,
                      memory.answered.value + memory.answered_beyond.size(), load.calls, load.refused});
   }

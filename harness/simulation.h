@@ -1,8 +1,8 @@
 // One simulated run: a cluster of the production code in a seeded world, clients, faults, oracles, two phases.
 //
 // Storm: faults on, clients at work. Then the ledger picks a core, everything in it heals, everything else stays
-// broken for ever, and the core must answer every request and agree within a bound (bounded mode). At the end the
-// oracles look back at the whole run, and the clients' histories are judged on their own.
+// broken for ever, and the core must answer every request and agree within a bound (bounded mode); how many are still to come
+// then, the shape says. At the end the oracles look back at the whole run, and the clients' histories are judged on their own.
 #pragma once
 
 #include <cstdint>
