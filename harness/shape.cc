@@ -355,7 +355,7 @@ void draw_readers(Draw& draw, const SimulationOptions& options, Shape& shape) {
 }
 
 // Of what greedy clients get committed beside other workloads, on all disks together: those are memory, some 400 bytes a copy.
-constexpr std::uint64_t kGreedyCopiesMax = 50'000;
+constexpr std::uint64_t kGreedyCopiesMax = 25'000;
 
 // Clients that ask for far more than there is, of leaders whose queues are small; and one or two that ask for little.
 void draw_overload(Draw& draw, const SimulationOptions& options, Shape& shape) {
