@@ -70,6 +70,27 @@ TEST(Simulation, AStormIsSurvived) {
   EXPECT_GT(fired, 100u);
 }
 
+// A default run could go on with all of its load when the storm is over; or begin nothing, and so never see a healed core refuse.
+TEST(Simulation, TheHealedCoreIsAskedForSomethingNewButNotForEverything) {
+  std::uint64_t cut_short = 0;
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+    Simulation simulation(seeded(seed));
+    const RunReport report = simulation.run();
+    EXPECT_EQ(failure_of(report), "");
+    std::uint64_t least = 0;
+    std::uint64_t all = 0;
+    for (const ClientShape& client : simulation.shape().appenders) {
+      if (client.kind != ClientKind::counted) continue;
+      EXPECT_NE(client.after_storm, std::uint64_t{0});
+      least += std::min(client.total, client.after_storm.value_or(client.total));
+      all += client.total;
+    }
+    EXPECT_GE(report.commits, least) << "seed " << seed;
+    cut_short += report.commits < all ? 1 : 0;
+  }
+  EXPECT_GT(cut_short, 0u);
+}
+
 // The production adapters could see nothing of what the network does to their bytes, or bring something of the real world into
 // a run, which then could never be played again.
 TEST(Simulation, TheProductionAdaptersAreRepeatable) {

@@ -503,6 +503,15 @@ TEST(Linearizability, SlotsOfSpentOperationsAreUsedAgain) {
   EXPECT_FALSE(check_witness(register_model(0), history, result.order));
 }
 
+TEST(Linearizability, AnOpenCasSeesAnOpenWriteFromTheSlotOfAnother) {
+  // The slot of a write that is spent could stay one of a blind operation, which P7 places behind no open one.
+  const Operation cas{0, 4, Operation::kOpen, register_verb::kCas, {2, 3}, {}};
+  const History history{write(1, 1), read(1, 2, 3), cas, write(2, 5), read(3, 6, 7)};
+  const CheckResult result = check_linearizability(cas_register_model(0), history);
+  EXPECT_EQ(result.verdict, Verdict::ok);
+  EXPECT_FALSE(check_witness(cas_register_model(0), history, result.order));
+}
+
 TEST(Linearizability, EqualOpenOperationsAreTwins) {
   // A hundred clients that died with the same request would cost two to the hundredth.
   History history;
