@@ -180,6 +180,7 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::admin_truncate, "node.drops_history", kNamesItsCause},
     {FaultKind::admin_pause, "group.commits_paused", kNamesItsCause},
     {FaultKind::client_zombie, "group.member_expired"},
+    {FaultKind::client_zombie, "group_reader.overslept", kNamesItsCause},
     {FaultKind::node_memory, "group.no_memory_for_an_append", kNamesItsCause},
 };
 

@@ -55,6 +55,7 @@ void RepeatMarks::tell(const client::Repeats& now, Oracles& oracles) {
   tell(told_.not_leader, now.not_leader, "client.leader_changed");
   tell(told_.overloaded, now.overloaded, "client.overloaded");
   tell(told_.out_of_order, now.out_of_order, "client.out_of_order");
+  tell(told_.overslept, now.overslept, "group_reader.overslept");
 }
 
 AppendProgram::AppendProgram(io::Ports& ports, NodeId self, const AppendPlan& plan, AppendMemory& memory,

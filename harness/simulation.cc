@@ -226,6 +226,7 @@ sim::FaultPlan Simulation::draw_plan() {
   plan.bounded = options_.mode == Mode::bounded;
   plan.moment_skips_max = moment_skips_max();
   if (shape_.group_members > 0) plan.client_lease = shape_.group_patience;
+  plan.lease_holders = members_;
   if (options_.workload == Workload::overload)
     plan.calm_permille = 500;  // only they say what load alone does
   if (options_.setting == Setting::harsh) {

@@ -195,6 +195,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<LockClientMemory>> lock_memories_;
   std::vector<std::unique_ptr<BankMemory>> bank_memories_;
   std::vector<std::unique_ptr<ListMemory>> list_memories_;
+  std::vector<NodeId> members_;  // of the reader group
   std::vector<std::unique_ptr<MemberMemory>> member_memories_;
   std::unique_ptr<OperatorMemory> operator_memory_;
   std::vector<std::unique_ptr<ViewMemory>> view_memories_;

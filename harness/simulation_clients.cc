@@ -198,6 +198,7 @@ void Simulation::add_group_clients() {
     plan.client.rare = rare_.of({plan.self.value});
     if (options_.setting == Setting::calm) plan.moves_max = 0;
     group_is_read_ = group_is_read_ || takes_part(plan.self);
+    members_.push_back(plan.self);
     member_memories_.push_back(std::make_unique<MemberMemory>());
     MemberMemory& memory = *member_memories_.back();
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {

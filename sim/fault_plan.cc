@@ -262,6 +262,7 @@ void PlanDraw::fill_strikes(FaultProgram& program, std::uint32_t number) {
       between(8, 2);
       const auto lease = static_cast<std::uint64_t>(options_.client_lease.ns);
       program.length = span_of(range(program.kind, number, 8, lease, 3 * lease));
+      program.targets = options_.lease_holders;
       break;
     }
     // What stops a node strikes one of them, so that others have damage of their own elsewhere.

@@ -31,6 +31,8 @@ io::Instant GroupReader::report_due() const {
 
 void GroupReader::lapse(const io::Now& now, Calls& out) {
   if (lapses_ > now.monotonic) return;
+  // It had asked to be woken then.
+  if (now.monotonic - lapses_ > options_.patience / 8) ++repeats_.overslept;
   lose_all(out);
   if (state_ == State::member) state_ = State::joining;
 }

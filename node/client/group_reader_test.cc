@@ -214,5 +214,18 @@ TEST_F(GroupReaderTest, FollowsTheLeader) {
   EXPECT_EQ(reports.back().to, NodeId(3));
 }
 
+// A member that nobody answers could be counted as one that stood still, or one that did could go unnoticed.
+TEST_F(GroupReaderTest, TellsStandingStillFromGettingNoAnswer) {
+  assign({});
+  pass(io::seconds(3));
+  EXPECT_EQ(report().verb, ReaderGroupCall::Verb::join);
+  EXPECT_EQ(reader->repeats().overslept, 0u);
+  assign({});
+  pass(io::seconds(4));
+  EXPECT_EQ(reader->repeats().overslept, 1u);
+  pass(io::seconds(4));
+  EXPECT_EQ(reader->repeats().overslept, 1u);
+}
+
 }  // namespace
 }  // namespace reel::client
