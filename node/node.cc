@@ -728,8 +728,8 @@ void Node::check_failures(Effects& out) {
           "more"},
          out);
   } else if (hard_states_->failed() || manifest_->failed()) {
-    halt({StopCode::other, "writing the node's tables failed: check the device, then start the node again"},
-         out, DiskCondition::failed);
+    const journal::PageTable& table = hard_states_->failed() ? hard_states_->table() : manifest_->table();
+    halt({StopCode::other, table.failure()}, out, DiskCondition::failed);
   }
 }
 

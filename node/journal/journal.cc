@@ -399,9 +399,7 @@ void Journal::Impl::give_back(node::DiskQueue& out) {
 
 void Journal::Impl::on_superblock(const io::DiskResult& result, node::DiskQueue& out) {
   superblock_->on_disk(result, out);
-  if (superblock_->failed()) {
-    return fail("writing the node's tables failed: check the device, then start the node again");
-  }
+  if (superblock_->failed()) return fail(superblock_->failure());
   if (const auto& error = superblock_->error()) {
     if (error->code == RecoveryError::Code::io) fail(error->text);
     return;  // whoever has to write it fails

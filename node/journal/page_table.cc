@@ -264,8 +264,14 @@ void PageTable::put(std::size_t page, std::vector<std::byte> content) {
   changed_.insert(page);
 }
 
+std::string PageTable::failure() const {
+  REEL_ASSERT(failed());
+  return std::string("writing the node's tables failed (") + io::name_of(failure_) +
+         "): check the device, then start the node again";
+}
+
 bool PageTable::pump(node::DiskQueue& out) {
-  if (step_ != Step::ready || failed_ || round_running() || changed_.empty()) return false;
+  if (step_ != Step::ready || failed() || round_running() || changed_.empty()) return false;
   if (!reads_.empty()) return false;  // what is verified stays as it is meanwhile
   start_round(out);
   return true;
@@ -303,12 +309,12 @@ void PageTable::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   if (it == awaited_.end()) return;
   awaited_.erase(it);
   if (result.status != io::DiskStatus::ok) {
-    failed_ = true;
+    if (!failed()) failure_ = result.status;
     if (step_ == Step::healing) {
       fail_recovery(Code::io, std::string("writing failed (") + io::name_of(result.status) + ")");
     }
   }
-  if (failed_ || !awaited_.empty()) return;
+  if (failed() || !awaited_.empty()) return;
   if (!syncing_) {
     io::DiskRequest sync;
     sync.verb = io::DiskVerb::sync;

@@ -75,11 +75,13 @@ class PageTable {
   void on_disk(const io::DiskResult& result, node::DiskQueue& out);
   // Changes that were put() before the last pump() that returned true are durable.
   bool round_running() const { return !awaited_.empty(); }
-  bool failed() const { return failed_; }
+  bool failed() const { return failure_ != io::DiskStatus::ok; }
+  // What the first write or sync that failed ended with, and what to do. Requires failed().
+  std::string failure() const;
 
   // Nothing is read or written, nor waits for it.
   bool at_rest() const {
-    return recovered() && !failed_ && awaited_.empty() && reads_.empty() && changed_.empty();
+    return recovered() && !failed() && awaited_.empty() && reads_.empty() && changed_.empty();
   }
   // Reads all copies of `count` pages from `first` on again; what does not hold is written anew by the next rounds, which begin
   // when all is read. Requires at_rest().
@@ -133,7 +135,7 @@ class PageTable {
   std::vector<std::uint64_t> damages_;
   std::vector<io::DiskOpId> awaited_;  // of the running round
   bool syncing_ = false;
-  bool failed_ = false;
+  io::DiskStatus failure_ = io::DiskStatus::ok;
   std::optional<RecoveryError> error_;
 };
 

@@ -318,7 +318,8 @@ TEST(HardStateTable, AFailureLatches) {
     table->save(GroupId(1), {Term(2), NodeId(2)});
     table->pump(queue);
     run_to_end(*table, disk, queue);
-    EXPECT_TRUE(table->failed());
+    ASSERT_TRUE(table->failed());
+    EXPECT_NE(table->table().failure().find("(I/O error)"), std::string::npos);
     EXPECT_EQ(table->saved(), 0u);
   }
 }
