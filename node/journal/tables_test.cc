@@ -331,7 +331,7 @@ TEST(HardStateTable, NoReadableCopyRefuses) {
     TestDisk disk(bad);
     disk.fault = fault;
     node::DiskQueue queue;
-    const auto error = open_states(disk, queue, 1)->error();
+    auto error = open_states(disk, queue, 1)->error();
     EXPECT_TRUE(!error || says_what_its_code_says(*error)) << error->text;
     return error;
   };
