@@ -55,6 +55,7 @@ struct Reductions {
   bool stale_messages = true;  // lasting_search.h
   bool refusals = true;        // likewise
   bool overtaking = true;      // likewise
+  bool sleep_sets = true;      // likewise
 };
 
 struct Progress {

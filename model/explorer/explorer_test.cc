@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 
 #include "model/explorer/message_sets.h"
 #include "model/explorer/playback.h"
@@ -53,14 +54,16 @@ void expect_all_reach_the_same(const Bounds& bounds) {
   reductions.refusals = false;
   const Reached all = reach(bounds, reductions);
   EXPECT_EQ(reach(bounds).judged, all.judged);
-  for (int without = 0; without < 6; ++without) {
+  constexpr int kAny = 6;
+  for (int without = 0; without <= kAny; ++without) {
     reductions = {};
     reductions.refusals = false;
-    if (without == 0 || without == 5) reductions.symmetry = false;
-    if (without == 1 || without == 5) reductions.lazy_loss = false;
-    if (without == 2 || without == 5) reductions.lazy_contact = false;
-    if (without == 3 || without == 5) reductions.stale_messages = false;
-    if (without == 4 || without == 5) reductions.overtaking = false;
+    if (without == 0 || without == kAny) reductions.symmetry = false;
+    if (without == 1 || without == kAny) reductions.lazy_loss = false;
+    if (without == 2 || without == kAny) reductions.lazy_contact = false;
+    if (without == 3 || without == kAny) reductions.stale_messages = false;
+    if (without == 4 || without == kAny) reductions.overtaking = false;
+    if (without == 5 || without == kAny) reductions.sleep_sets = false;
     EXPECT_EQ(reach(bounds, reductions).shapes, all.shapes) << "without reduction " << without;
   }
 }
@@ -118,6 +121,39 @@ TEST(Explorer, WhoOvertakesComesNoLater) {
   ASSERT_EQ(met.size(), due.size());
   for (const auto& [shape, depth] : due) ASSERT_LE(met.at(shape), depth);
   EXPECT_LT(fewer * 4, all * 3);
+}
+
+// Most states can be reached in many ways, so one that a sleeping step alone leads to could be missed without a trace in the
+// nodes' states. Where nobody is renamed and nothing is stale the claim is exact: as many states at every depth.
+TEST(Explorer, SleepSetsLeaveOutStepsAndNoState) {
+  std::vector<Bounds> worlds(5, small(3, 1));
+  worlds[0].terms = 2;
+  worlds[1].slow_disks = worlds[1].crashes = 1;
+  worlds[2].reads = worlds[2].heartbeats = 1;
+  worlds[2].entries = 0;
+  worlds[3].snapshots = worlds[3].rots = 1;
+  worlds[4] = small(2, 2);
+  worlds[4].slow_disks = 2;
+  worlds[4].power_losses = 1;
+  const auto search = [](const Bounds& bounds, bool sleep_sets) {
+    std::vector<std::uint64_t> shapes;
+    std::vector<std::uint64_t> before;
+    Limits limits;
+    limits.shapes = &shapes;
+    limits.states_before_depth = &before;
+    const Exploration found =
+        explore(bounds, limits, {.symmetry = false, .stale_messages = false, .sleep_sets = sleep_sets});
+    EXPECT_EQ(found.end, End::exhausted);
+    std::ranges::sort(shapes);
+    return std::tuple(found.progress.transitions, before, shapes);
+  };
+  for (const Bounds& world : worlds) {
+    const auto [all_steps, all_before, all_shapes] = search(world, false);
+    const auto [steps, before, shapes] = search(world, true);
+    EXPECT_EQ(before, all_before);
+    EXPECT_TRUE(shapes == all_shapes);
+    EXPECT_LT(steps, all_steps);
+  }
 }
 
 // A replica stands for all that have its words. If they did not behave alike, the order of the search would decide what it reaches.

@@ -60,6 +60,18 @@ class RecentStates {
   std::vector<State> states_ = std::vector<State>(std::size_t{1} << kBits);
 };
 
+// The steps of a state that need not be taken (lasting_search.h): those of these nodes that are not judged and read no news.
+struct SleepSet {
+  std::uint32_t news = 0;   // a bit for each message that the parent had not, folded
+  std::uint32_t nodes = 0;  // a bit for each
+
+  static std::uint32_t bit_of(FlightNumber flight) { return 1u << flight % 32; }
+  bool holds(std::uint32_t node) const { return (nodes >> node & 1) != 0; }
+  bool holds(std::uint32_t node, FlightNumber flight) const {
+    return holds(node) && (news & bit_of(flight)) == 0;
+  }
+};
+
 // A step, enough to play it again.
 struct Step {
   std::uint8_t node = 0;
@@ -112,6 +124,11 @@ class LastingSearch {
     std::uint32_t transition = 0;
     bool repeats = false;  // another one
     Sighting sighting;
+    SleepSet asleep;
+  };
+  struct Waiting {
+    State state;
+    SleepSet asleep;
   };
   // The first replica that is another one but for who is who; and what nodes are called there.
   struct Twin {
@@ -127,13 +144,17 @@ class LastingSearch {
   bool has(const State& state, Budget budget) const {
     return state.of(budget) < most_[static_cast<std::size_t>(budget)];
   }
-  void expand(const State& state);
+  void expand(const State& state, SleepSet asleep);
   void moves(const State& state, std::uint32_t node, const ReplicaInfo& info);
   void crashes(const State& state, std::uint32_t node, const ReplicaInfo& info);
   void lose_power(const State& from, const State& state, std::uint32_t node);
   void deliveries(const State& state, std::uint32_t node, const ReplicaInfo& info);
+  bool is_judged(const State& state, const Step& step);
+  void plan_move(const State& state, const Step& step) {
+    if (!asleep_.holds(step.node) || is_judged(state, step)) plan(state, step);
+  }
   void plan(const State& state, const Step& step) {
-    successors_.push_back({state, step, 0, false, {}});
+    successors_.push_back({state, step, 0, false, {}, {}});
     successors_.back().state.number = 0;
   }
   void take_steps(const State& from);
@@ -141,9 +162,13 @@ class LastingSearch {
   void look_up_transitions();
   void keep_new_ones(const State& from);
   std::uint32_t origin_of(std::uint32_t parent, std::span<const Step> steps);
-  std::uint32_t transition_of(const State& state, const Step& step);
+  ReplicaNumber mover_of(const State& state, const Step& step);
+  std::uint32_t transition_of(const State& state, const Step& step) {
+    return steps_.transition_number(mover_of(state, step), step.move);
+  }
   bool step(State& state, const Step& step) { return step_by(state, step, transition_of(state, step)); }
   bool step_by(State& state, const Step& step, std::uint32_t number);
+  SleepSet sleep_set_after(const Step& step) const;
   SetNumber remaining(const State& state, bool all);
   bool is_mere_refusal(const State& state, FlightNumber number, NodeClass receiver);
   void show(const State& state);
@@ -156,14 +181,14 @@ class LastingSearch {
   void answer(const State& state, std::uint32_t changed);
   void answer_one(const State& state, FlightNumber number);
   Sighting sighting_of(const State& state);
-  void keep(State state, const Sighting& sighting, std::uint32_t number);
+  void keep(State state, const Sighting& sighting, std::uint32_t number, SleepSet asleep = {});
   std::size_t canonical(const State& state, std::uint64_t& key) const;
   void doubt();
   Twin find_twin(ReplicaNumber replica);
   bool is_asked_of_twin(ReplicaNumber replica, const Flight& flight);
   bool is_heeded(ReplicaNumber replica, FlightNumber flight);
   std::size_t waiting() const { return frontier_.size() + overtakers_.size(); }
-  State take_next();
+  Waiting take_next();
   std::optional<End> must_end();
   std::uint64_t bytes() const;
   Progress progress() const;
@@ -178,9 +203,9 @@ class LastingSearch {
   MessageSets sets_;
   Reactions reactions_;
   KnownStates known_;
-  std::deque<State> frontier_;
+  std::deque<Waiting> frontier_;
   std::uint64_t left_ = 1;  // of those, at this depth
-  std::deque<State> overtakers_;
+  std::deque<Waiting> overtakers_;
   std::deque<Origin> origins_;  // by number of state
   std::uint64_t states_ = 0;
   std::uint64_t transitions_ = 0;
@@ -189,7 +214,8 @@ class LastingSearch {
   std::optional<model::Violation> violation_;
   Origin broken_;
   std::vector<Step> fallen_;           // the crashes of a power loss in the making
-  std::vector<Successor> successors_;  // of the state that is being expanded
+  SleepSet asleep_;                    // of the state that is being expanded
+  std::vector<Successor> successors_;  // likewise; node by node, rising
   RecentStates recent_;
   // Messages that are at hand, also by receiver; most steps from one state begin with the same.
   SetNumber at_hand_ = kNone;
@@ -257,12 +283,16 @@ Sighting LastingSearch::sighting_of(const State& state) {
 }
 
 // Requires that no known state covers it.
-void LastingSearch::keep(State state, const Sighting& sighting, std::uint32_t number) {
+void LastingSearch::keep(State state, const Sighting& sighting, std::uint32_t number, SleepSet asleep) {
   state.number = number;
   ++states_;
   show(state);
   const bool overtakes = known_.add(sighting, number);
-  (overtakes && reductions_.overtaking ? overtakers_ : frontier_).push_back(state);
+  if (overtakes && reductions_.overtaking) {
+    overtakers_.push_back({state, {}});
+  } else {
+    frontier_.push_back({state, asleep});
+  }
 }
 
 void LastingSearch::show(const State& state) {
@@ -281,7 +311,8 @@ void LastingSearch::show_power_lost(const State& state) {
 
 // ---- steps
 
-void LastingSearch::expand(const State& state) {
+void LastingSearch::expand(const State& state, SleepSet asleep) {
+  asleep_ = asleep;
   if (has(state, Budget::power_losses)) {
     State next = state;
     ++next.of(Budget::power_losses);
@@ -309,6 +340,7 @@ void LastingSearch::take_steps(const State& from) {
       broken_ = {from.number, successor.taken};
     } else if (recent_.add(successor.state)) {
       successor.sighting = sighting_of(successor.state);
+      successor.asleep = sleep_set_after(successor.taken);
       std::swap(successors_[unknown++], successor);
     }
   }
@@ -350,20 +382,21 @@ void LastingSearch::keep_new_ones(const State& from) {
   for (const Successor& successor : successors_) known_.prefetch_states(successor.sighting.key);
   for (const Successor& successor : successors_) {
     if (known_.covers(successor.sighting)) continue;
-    keep(successor.state, successor.sighting, origin_of(from.number, {&successor.taken, 1}));
+    keep(successor.state, successor.sighting, origin_of(from.number, {&successor.taken, 1}),
+         successor.asleep);
   }
 }
 
 void LastingSearch::moves(const State& state, std::uint32_t node, const ReplicaInfo& info) {
   const auto place = static_cast<std::uint8_t>(node);
   const auto free = [&](MoveKind kind) {
-    if (info.may(kind)) plan(state, {place, false, Steps::simple(kind)});
+    if (info.may(kind)) plan_move(state, {place, false, Steps::simple(kind)});
   };
   const auto bounded = [&](MoveKind kind, Budget budget, bool numbered) {
     if (!info.may(kind) || !has(state, budget)) return;
     State next = state;
     const std::uint32_t number = ++next.of(budget);
-    plan(next, {place, false, Steps::simple(kind, numbered ? number : 0)});
+    plan_move(next, {place, false, Steps::simple(kind, numbered ? number : 0)});
   };
   free(MoveKind::append_durable);
   free(MoveKind::hard_state_durable);
@@ -380,19 +413,19 @@ void LastingSearch::moves(const State& state, std::uint32_t node, const ReplicaI
   if (info.may_compact && has(state, Budget::snapshots)) {
     State next = state;
     ++next.of(Budget::snapshots);
-    plan(next, {place, false, Steps::simple(MoveKind::compact)});
+    plan_move(next, {place, false, Steps::simple(MoveKind::compact)});
   }
   if (has(state, Budget::wipes)) {
     State next = state;
     ++next.of(Budget::wipes);
-    plan(next, {place, false, Steps::simple(MoveKind::wipe)});
+    plan_move(next, {place, false, Steps::simple(MoveKind::wipe)});
   }
   for (std::uint32_t index = 1; index <= info.facts.length; ++index) {
-    if (info.is_damaged(index)) plan(state, {place, false, Steps::simple(MoveKind::repair, index)});
+    if (info.is_damaged(index)) plan_move(state, {place, false, Steps::simple(MoveKind::repair, index)});
     if (!info.may_rot(index) || !has(state, Budget::rots)) continue;
     State next = state;
     ++next.of(Budget::rots);
-    plan(next, {place, false, Steps::simple(MoveKind::rot, index)});
+    plan_move(next, {place, false, Steps::simple(MoveKind::rot, index)});
   }
 }
 
@@ -415,7 +448,7 @@ void LastingSearch::crashes(const State& state, std::uint32_t node, const Replic
   State torn = whole;
   ++torn.of(Budget::torn);
   for_each_crash(info, has(state, Budget::torn), [&](MoveCode crash, bool tears) {
-    plan(tears ? torn : whole, {static_cast<std::uint8_t>(node), false, crash});
+    plan_move(tears ? torn : whole, {static_cast<std::uint8_t>(node), false, crash});
   });
 }
 
@@ -454,11 +487,21 @@ void LastingSearch::deliveries(const State& state, std::uint32_t node, const Rep
   for (const FlightNumber number : inboxes_[node]) {
     const Flight& flight = sets_.flight(number);
     const MoveCode code = Steps::receive(flight.from, flight.message);
+    const bool asleep = asleep_.holds(node, number);
     if (info.heeds_contact && reductions_.lazy_contact &&
-        std::holds_alternative<VoteRequest>(steps_.message(flight.message).body))
-      plan(state, {place, true, code});
-    if (reactions_.effect(state.nodes[node], number) == Effect::heeded) plan(state, {place, false, code});
+        std::holds_alternative<VoteRequest>(steps_.message(flight.message).body)) {
+      const Step forgetting{place, true, code};
+      if (!asleep || is_judged(state, forgetting)) plan(state, forgetting);
+    }
+    const Effect effect = reactions_.effect(state.nodes[node], number);
+    if (effect == Effect::judged || (effect == Effect::changes && !asleep)) plan(state, {place, false, code});
   }
+}
+
+// A read notes in the history when it was asked.
+bool LastingSearch::is_judged(const State& state, const Step& taken) {
+  return Steps::kind_of(taken.move) == MoveKind::read ||
+         steps_.effect(mover_of(state, taken), taken.move) == Effect::judged;
 }
 
 // The number of what these steps lead to.
@@ -471,10 +514,9 @@ std::uint32_t LastingSearch::origin_of(std::uint32_t parent, std::span<const Ste
   return parent;
 }
 
-std::uint32_t LastingSearch::transition_of(const State& state, const Step& taken) {
-  ReplicaNumber before = state.nodes[taken.node];
-  if (taken.forgets) before = steps_.transition(before, Steps::simple(MoveKind::forget_leader)).next;
-  return steps_.transition_number(before, taken.move);
+ReplicaNumber LastingSearch::mover_of(const State& state, const Step& taken) {
+  const ReplicaNumber replica = state.nodes[taken.node];
+  return taken.forgets ? steps_.transition(replica, Steps::simple(MoveKind::forget_leader)).next : replica;
 }
 
 // False: it broke a rule.
@@ -493,6 +535,17 @@ bool LastingSearch::step_by(State& state, const Step& taken, std::uint32_t numbe
   const bool all = steps_.node_class(before) != steps_.node_class(transition.next);
   if (all || !fresh_.empty()) state.sent = remaining(state, all);
   return true;
+}
+
+// Of the step that was taken last.
+SleepSet LastingSearch::sleep_set_after(const Step& taken) const {
+  if (!reductions_.sleep_sets) return {};
+  SleepSet asleep{.news = 0, .nodes = (1u << taken.node) - 1};
+  for (const FlightNumber fresh : fresh_) {
+    asleep.news |= SleepSet::bit_of(fresh);
+    asleep.nodes &= ~(1u << sets_.flight(fresh).from);
+  }
+  return asleep;
 }
 
 // Of the messages that were there and the fresh ones what may still matter. While all nodes' classes are what they were, that
@@ -675,7 +728,7 @@ bool LastingSearch::is_heeded(ReplicaNumber number, FlightNumber flight_number) 
 
 std::uint64_t LastingSearch::bytes() const {
   return steps_.bytes() + histories_.bytes() + sets_.bytes() + reactions_.bytes() + known_.bytes() +
-         first_twins_.bytes() + waiting() * sizeof(State) + origins_.size() * sizeof(Origin);
+         first_twins_.bytes() + waiting() * sizeof(Waiting) + origins_.size() * sizeof(Origin);
 }
 
 Progress LastingSearch::progress() const { return {states_, transitions_, depth_, waiting(), bytes()}; }
@@ -693,7 +746,7 @@ std::optional<End> LastingSearch::must_end() {
 }
 
 // Requires that one waits. A depth ends when its states are expanded, and all that overtook any.
-State LastingSearch::take_next() {
+LastingSearch::Waiting LastingSearch::take_next() {
   if (overtakers_.empty()) {
     if (left_ == 0) {
       left_ = frontier_.size();
@@ -702,10 +755,10 @@ State LastingSearch::take_next() {
     }
     --left_;
   }
-  std::deque<State>& queue = overtakers_.empty() ? frontier_ : overtakers_;
-  const State state = queue.front();
+  std::deque<Waiting>& queue = overtakers_.empty() ? frontier_ : overtakers_;
+  const Waiting next = queue.front();
   queue.pop_front();
-  return state;
+  return next;
 }
 
 Exploration LastingSearch::run() {
@@ -714,9 +767,9 @@ Exploration LastingSearch::run() {
   keep(first, sighting_of(first), 0);
   std::optional<End> end;
   while (waiting() > 0 && !end) {
-    const State state = take_next();
+    const auto [state, asleep] = take_next();
     if (reductions_.overtaking && known_.is_overtaken(state.number)) continue;
-    expand(state);
+    expand(state, asleep);
     ++expanded_;
     end = must_end();
   }

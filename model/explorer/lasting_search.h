@@ -16,6 +16,13 @@
 //   be longer than its depth says, so a violation is looked for once more without overtaking, among four times as many states.
 // - Answers at once. A message that does not change its receiver only adds answers to what is in flight. Doing so at once
 //   leads to a state that dominates the one without. It is no step of its own.
+// - Sleep sets (Godefroid, "Partial-order methods for the verification of concurrent systems", 1996, ch. 5). Steps of two nodes
+//   commute, so of the two orders one is enough. Let S come from P by step b of one node, and let a be a step that an earlier
+//   node could have taken in P. If that node has answered nothing new in S, then P·a·b dominates S·a (but for what is stale
+//   in one order and not yet in the other, and the answers to it). P·a was looked at before S, so a state that dominates it
+//   has its turn before S, and what b makes of that is known then (if b sleeps there, by induction over the turns). So a is
+//   not taken in S. Two kinds never sleep: steps that are judged, which see the other nodes; and the steps of who overtakes,
+//   whose turn comes early. Of the default bounds' steps this leaves out three in ten.
 // - Stale messages are forgotten: those that their receiver is past for good (message_sets.h). That they really say
 //   nothing is not believed: the core is asked for every message and every state of its receiver that turn up, whether
 //   they can meet or not; of those that differ only in who is who, for one. If one is heeded, the search says so, and

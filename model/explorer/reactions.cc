@@ -22,8 +22,8 @@ bool Reactions::are_equal(SentSpan one, SentSpan other) const {
 std::uint32_t Reactions::code_of(ReplicaNumber replica, FlightNumber flight) {
   const Flight& known = sets_.flight(flight);
   const Effect effect = steps_.effect(replica, Steps::receive(known.from, known.message));
-  if (effect == Effect::none) return kNothing;
-  if (effect == Effect::heeded) return kHeeded;
+  const std::uint32_t plain = 1 + static_cast<std::uint32_t>(effect);
+  if (effect != Effect::answered) return plain;
   const SentSpan answer = sent_by(made(replica, flight));
   if (flight >= answers_.size()) answers_.resize(flight + 1u);
   Answers& answers = answers_[flight];
@@ -31,7 +31,7 @@ std::uint32_t Reactions::code_of(ReplicaNumber replica, FlightNumber flight) {
     if (answers[i].count == 0) answers[i] = answer;
     if (are_equal(answers[i], answer)) return kFirstAnswer + i;
   }
-  return kAnsweredOtherwise;
+  return plain;
 }
 
 std::uint32_t Reactions::learn(ReplicaNumber replica, FlightNumber flight) {

@@ -25,7 +25,7 @@ class Reactions {
   // What the flight does to the replica, which must be one of the node that it goes to.
   Effect effect(ReplicaNumber replica, FlightNumber flight) {
     const std::uint32_t known = code(replica, flight);
-    return known == kNothing ? Effect::none : known == kHeeded ? Effect::heeded : Effect::answered;
+    return known >= kFirstAnswer ? Effect::answered : static_cast<Effect>(known - 1);
   }
   // What is sent then. Requires that it is answered.
   SentSpan answer(ReplicaNumber replica, FlightNumber flight) {
@@ -43,11 +43,8 @@ class Reactions {
   }
 
  private:
-  // A code of 0 was not asked for yet.
-  static constexpr std::uint32_t kNothing = 1;
-  static constexpr std::uint32_t kHeeded = 2;
-  static constexpr std::uint32_t kAnsweredOtherwise = 3;
-  static constexpr std::uint32_t kFirstAnswer = 4;
+  // A code of 0 was not asked for yet; the next are 1 + an effect; those from here on name an answer.
+  static constexpr std::uint32_t kFirstAnswer = 2 + static_cast<std::uint32_t>(Effect::judged);
   static constexpr std::uint32_t kInWord = 16;
   using Answers = std::array<SentSpan, 16 - kFirstAnswer>;
 

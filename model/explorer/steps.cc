@@ -183,8 +183,10 @@ Move Steps::move_of(MoveCode code) const {
 
 std::uint32_t Steps::make_first(ReplicaNumber replica, MoveCode move) {
   const Transition made = make(replica, move);
-  const bool heeded = made.next != replica || made.judged || made.violation != 0;
-  const Effect effect = heeded ? Effect::heeded : made.sent > 0 ? Effect::answered : Effect::none;
+  const Effect effect = made.judged || made.violation != 0 ? Effect::judged
+                        : made.next != replica             ? Effect::changes
+                        : made.sent > 0                    ? Effect::answered
+                                                           : Effect::none;
   REEL_CHECK(transitions_.size() < MoveTable::kAbsent / 4);
   const auto number =
       static_cast<std::uint32_t>(transitions_.size() * 4 + static_cast<std::uint32_t>(effect));

@@ -109,11 +109,12 @@ class MoveTable {
   std::uint32_t used_ = 0;
 };
 
-// What a message does to who gets it.
+// What a move does to who makes it, or a message to who gets it.
 enum class Effect : std::uint8_t {
   none,
   answered,  // nothing but that
-  heeded,    // the receiver changes, or there is something to judge
+  changes,   // the receiver, and that concerns nobody else
+  judged,    // something happens that is held against the others, or breaks a rule
 };
 
 // Of messages, and of messages on their links: a search that has so many ends, well before there are no more numbers.
