@@ -83,7 +83,7 @@ class OverloadClient final : private Tapped, public AppendProgram {
     if (!born_) born_ = now;
     if (now - *born_ <= kNodesBoot) {
       timed_out_early_ = timed_out;
-    } else if (quiet_ && !memory_.total && timed_out > timed_out_early_) {
+    } else if (quiet_ && !memory_.winds_down && timed_out > timed_out_early_) {
       oracles_.waited_too_long(self_);
     }
     AppendProgram::on_progress();

@@ -37,13 +37,13 @@ struct AppendMemory {
   Sequence answered;                   // all up to here are answered
   std::set<Sequence> answered_beyond;  // answered, above a gap (independent requests only)
   std::uint64_t lives = 0;
-  std::optional<std::uint64_t> total;  // once the storm is over: in place of the plan's, and not above it
+  std::uint64_t total = 0;  // transactions that all its lives append; lowered when the storm is over
+  bool winds_down = false;  // that has happened
 };
 
 struct AppendPlan {
   const io::ParcelCodec* call_codec = nullptr;
   client::AppenderOptions appender;
-  std::uint64_t total = 0;  // transactions that this client appends in its life, at most
   std::uint32_t burst = 1;  // submitted at once
   io::Duration think_mean;  // between bursts, exponential; 0: as fast as the window allows
   std::uint32_t bytes_max = 64;
@@ -72,7 +72,7 @@ class AppendProgram : public client::Driver {
   void on_alarm() override;
 
  private:
-  bool has_more() const { return next_.value <= memory_.total.value_or(plan_.total); }
+  bool has_more() const { return next_.value <= memory_.total; }
   void submit_burst();
 
   NodeId self_;

@@ -431,8 +431,8 @@ void Simulation::end_load() {
     const std::optional<std::uint64_t> more = shape_.appenders[i].after_storm;
     if (!more || !takes_part(NodeId(kFirstClient + i))) continue;
     AppendMemory& memory = *append_memories_[i];
-    append_totals_[i] = std::min(append_totals_[i], memory.submitted.value + *more);
-    memory.total = append_totals_[i];
+    memory.total = std::min(memory.total, memory.submitted.value + *more);
+    memory.winds_down = true;
     if (overload_memories_[i] == nullptr) continue;
     const OverloadMemory& load = *overload_memories_[i];
     loads.push_back({NodeId(kFirstClient + i), load.greedy, memory.submitted.value,
@@ -447,8 +447,8 @@ bool Simulation::over() const {
 }
 
 bool Simulation::clients_done() const {
-  for (std::size_t i = 0; i < append_memories_.size(); ++i) {
-    if (append_memories_[i]->answered.value < append_totals_[i]) return false;
+  for (const auto& memory : append_memories_) {
+    if (memory->answered.value < memory->total) return false;
   }
   for (const auto& memory : log_memories_) {
     if (memory->answered + memory->lost < capped(shape_.log_operations)) return false;
@@ -625,7 +625,7 @@ std::string Simulation::who_waits() const {
   auto number = [](std::uint64_t value) { return std::to_string(value); };
   for (std::size_t i = 0; i < append_memories_.size(); ++i) {
     text += "; client " + number(kFirstClient + i) + " answered " +
-            number(append_memories_[i]->answered.value) + " of " + number(append_totals_[i]) +
+            number(append_memories_[i]->answered.value) + " of " + number(append_memories_[i]->total) +
             " (submitted " + number(append_memories_[i]->submitted.value) + ")";
   }
   for (const auto& memory : log_memories_) {

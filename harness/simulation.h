@@ -177,7 +177,6 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::map<NodeId, node::Driver*> drivers_;
   std::set<NodeId> without_disk_;  // whoever runs them makes them a new one before they start again
   std::vector<std::unique_ptr<AppendMemory>> append_memories_;
-  std::vector<std::uint64_t> append_totals_;
   std::vector<std::unique_ptr<OverloadMemory>> overload_memories_;  // by client; nullptr: no such client
   std::vector<std::uint64_t> answered_by_second_;                   // of an overload, warm
   // Nothing but its plan breaks anything: no rare branches, no damaged streams, no lags.

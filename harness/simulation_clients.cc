@@ -33,16 +33,14 @@ void Simulation::add_appenders() {
     plan.appender.call_transactions_max = client.call_transactions_max;
     plan.appender.calls_in_flight_max = client.calls_in_flight_max;
     plan.appender.seed = world_->decisions().bits(key(Drawn::client_seed, id));
-    plan.total = !takes_part(id)                      ? 0
-                 : client.kind == ClientKind::counted ? capped(client.total)
-                                                      : client.total;
     plan.burst = client.burst;
     plan.think_mean = client.think_mean;
     plan.bytes_max = client.bytes_max;
     plan.content_seed = options_.seed;
     append_memories_.push_back(std::make_unique<AppendMemory>());
-    append_totals_.push_back(plan.total);
     AppendMemory& memory = *append_memories_.back();
+    if (takes_part(id))
+      memory.total = client.kind == ClientKind::counted ? capped(client.total) : client.total;
     memory.session = {world_->decisions().bits(key(Drawn::session, id, 0)),
                       world_->decisions().bits(key(Drawn::session, id, 1))};
     overload_memories_.push_back(client.kind == ClientKind::counted ? nullptr
