@@ -199,5 +199,15 @@ TEST(Stopping, ExplainsByThisDiskAndThisLife) {
   EXPECT_FALSE(explains(disk, verdict_of_stop("an invariant is broken")));
 }
 
+// A sentence that names both the tables and what the disk answered could get the verdict of either.
+TEST(Stopping, TablesThatFailKeepTheirVerdictWhateverTheDiskAnswered) {
+  for (const std::string answer : {"no space", "read-only", "I/O error", "short"}) {
+    EXPECT_STRNE(verdict_of_stop("writing the journal failed (" + answer + ")"),
+                 "node.stopped_by.failed_tables");
+    EXPECT_STREQ(verdict_of_stop("writing the node's tables failed (" + answer + ")"),
+                 "node.stopped_by.failed_tables");
+  }
+}
+
 }  // namespace
 }  // namespace reel::harness
