@@ -79,8 +79,8 @@ struct PlanOptions {
   std::vector<std::uint32_t> moment_skips_max{};
   std::uint32_t moment_permille = 250;         // how likely a program waits for one, if its kind can
   io::Duration client_lease = io::seconds(1);  // a client that is silent for longer is taken for dead
-  std::vector<io::NodeId>
-      lease_holders{};  // of the clients, those to whom that matters; if there are any, zombies are of them
+  // Of the clients, those to whom that matters; if there are any, zombies are of them.
+  std::vector<io::NodeId> lease_holders{};
 };
 
 struct FaultPlan {

@@ -41,8 +41,8 @@ struct Repeats {
   std::uint64_t not_leader = 0;   // answered by a node that had led before: its leadership is over
   std::uint64_t overloaded = 0;
   std::uint64_t out_of_order = 0;  // an earlier call is missing at the leader
-  std::uint64_t overslept =
-      0;  // a member of a reader group joins again: it stood still until its patience had run out
+  // A member of a reader group joins again: it stood still until its patience had run out.
+  std::uint64_t overslept = 0;
 };
 
 // The pause after the n-th failure in a row: doubles from `min` to `max`, with jitter of a half downwards, drawn by key.
