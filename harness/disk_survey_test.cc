@@ -197,6 +197,9 @@ TEST(Stopping, ExplainsByThisDiskAndThisLife) {
   EXPECT_FALSE(explains(disk, "node.stopped_by.no_space")) << "there was space in this life";
   EXPECT_TRUE(explains(disk, "node.stopped_by.damage")) << "damage stays";
   EXPECT_FALSE(explains(disk, verdict_of_stop("an invariant is broken")));
+  EXPECT_FALSE(explains(disk, "node.stopped_by.a_gap_in_a_log"));
+  disk.fired(sim::FaultKind::disk_lying_sync);
+  EXPECT_TRUE(explains(disk, "node.stopped_by.a_gap_in_a_log"));
 }
 
 // A sentence that names both the tables and what the disk answered could get the verdict of either.

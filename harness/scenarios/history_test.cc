@@ -4,6 +4,7 @@
 #include <string>
 
 #include "harness/scenarios/script.h"
+#include "harness/stopping.h"
 
 namespace reel::testing {
 namespace {
@@ -78,6 +79,35 @@ TEST(Scenarios, S40WhoWasAwayForTooLongGetsASnapshotAndGoesOn) {
       make_leader(cluster, client, away);
       EXPECT_EQ(times(client, "first"), 1u);
       EXPECT_EQ(times(client, "last"), 1u);
+    });
+  });
+}
+
+// A disk whose syncs lie keeps the entries behind a snapshot, and loses the manifest that explains the gap before them. The node
+// could go on with a log that has a hole, or stop with words for which the oracles know no verdict.
+TEST(Scenarios, WhoLosesTheManifestBehindASnapshotRefusesToStart) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = kSegmentBytes});
+    expect_run(cluster, [&](Client& client) {
+      commit(client, "first");
+      expect_agreement(cluster, client, 3);
+      const std::uint32_t away = cluster.follower(1);
+      cluster.crash(away);
+      cluster.copy_disk(away);
+      append_until_compacted(cluster, client, 3);
+      cluster.restart(away);
+      commit(client, "behind it");
+      expect_agreement(cluster, client, 3);
+      ASSERT_EQ(cluster.seen("group.snapshot_replaces_the_log"), 1u);
+      cluster.restore_file(away, "manifest");
+      cluster.restart(away);
+      client.sleep(io::seconds(1));
+      EXPECT_STREQ(harness::verdict_of_stop(cluster.stopped(away)), "node.stopped_by.a_gap_in_a_log")
+          << cluster.stopped(away);
+      cluster.replace_disk(away);
+      cluster.restart(away);
+      commit(client, "last");
+      expect_agreement(cluster, client, 3);
     });
   });
 }

@@ -507,6 +507,18 @@ void Cluster::restore_disk(std::uint32_t node) {
   world_->oracles.forgot(NodeId(node));
 }
 
+void Cluster::restore_file(std::uint32_t node, const std::string& name) {
+  if (world_->world.running(NodeId(node))) crash(node, true);
+  sim::Disk& disk = world_->world.disk(NodeId(node));
+  sim::Disk old = disk;
+  old.restore_image();
+  const auto content = old.durable(name);
+  REEL_CHECK(content.has_value());
+  disk.install(name, *content);
+  world_->damaged.insert(NodeId(node));
+  world_->oracles.forgot(NodeId(node));
+}
+
 void Cluster::power_loss() {
   sim::CrashOrder order;
   order.disk = {.power = true, .loss = true, .torn = true, .durable = false};

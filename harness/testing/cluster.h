@@ -181,6 +181,8 @@ class Cluster {
   // Makes a copy of what its disk holds durably; and, when it is down, puts that back, as who restores a backup does.
   void copy_disk(std::uint32_t node);
   void restore_disk(std::uint32_t node);
+  // Of that copy only one file, as if its disk had lied about every sync of it since.
+  void restore_file(std::uint32_t node, const std::string& name);
   // Every node at one instant, writes torn; then all boot again.
   void power_loss();
   // Nobody reaches this node, and it reaches nobody.
