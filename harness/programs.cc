@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 namespace reel::harness {
 namespace {
@@ -96,8 +97,13 @@ void AppendProgram::submit_burst() {
 }
 
 void AppendProgram::on_alarm() {
+  waits_for_room_ = !appender()->can_submit();
   submit_burst();
-  // Whoever does not think submits as soon as there is room, which a reply tells.
+  if (!waits_for_room_) think_of_more();
+}
+
+// Whoever does not think submits as soon as there is room, which a reply tells.
+void AppendProgram::think_of_more() {
   if (!has_more() || plan_.think_mean.ns == 0) return;
   const io::Duration pause = think(decisions_, self_, memory_.lives, next_, plan_.think_mean);
   set_alarm(ports().clock.now().monotonic + pause);
@@ -127,6 +133,7 @@ void AppendProgram::on_progress() {
     return;
   }
   if (plan_.think_mean.ns == 0) submit_burst();
+  if (appender()->can_submit() && std::exchange(waits_for_room_, false)) think_of_more();
 }
 
 FeedProgram::FeedProgram(io::Ports& ports, NodeId self, const FeedPlan& plan, TxnId& position,

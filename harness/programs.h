@@ -74,6 +74,7 @@ class AppendProgram : public client::Driver {
  private:
   bool has_more() const { return next_.value <= memory_.total; }
   void submit_burst();
+  void think_of_more();
 
   NodeId self_;
   AppendPlan plan_;
@@ -81,7 +82,8 @@ class AppendProgram : public client::Driver {
   Oracles& oracles_;
   sim::Decisions& decisions_;
   Content content_;
-  Sequence next_;  // the next to submit in this life
+  Sequence next_;                // the next to submit in this life
+  bool waits_for_room_ = false;  // its window was full when it wanted to submit: it has no alarm
   RepeatMarks repeats_;
 };
 

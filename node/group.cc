@@ -487,6 +487,7 @@ bool Group::pump(Context& context) {
 }
 
 io::Instant Group::deadline() const {
+  if (!replayed_) return io::kNever;  // until then it goes on when the disk answers, and minds no time
   const io::Instant members = coordinator_ ? coordinator_->deadline() : io::kNever;
   const io::Instant ask = catch_up_ && catch_up_->question() ? ask_at_ : io::kNever;
   const bool proposes_later = !queue_.empty() || (coordinator_ && coordinator_->has_commands());

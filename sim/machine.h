@@ -32,6 +32,7 @@ class World::LifePorts final : public io::Clock,
   io::Ports& ports() { return ports_; }
   void kill() { dead_ = true; }
   bool dead() const { return dead_; }
+  std::uint64_t effects() const { return effects_; }
   static constexpr std::uint32_t kUnlimited = UINT32_MAX;
   void allow_effects(std::uint32_t count) { effects_left_ = count; }
   void allow_disk(std::uint32_t count) { disk_left_ = count; }
@@ -41,6 +42,7 @@ class World::LifePorts final : public io::Clock,
   // True if this effect does not happen.
   bool swallowed() {
     if (dead_) return true;
+    ++effects_;
     if (effects_left_ == kUnlimited) [[likely]]
       return false;
     if (effects_left_ == 0) {
@@ -54,6 +56,7 @@ class World::LifePorts final : public io::Clock,
   World& world_;
   Machine& machine_;
   bool dead_ = false;
+  std::uint64_t effects_ = 0;
   std::uint32_t effects_left_ = kUnlimited;
   std::uint32_t disk_left_ = kUnlimited;
   std::uint32_t disk_after_create_ = kUnlimited;
@@ -96,6 +99,7 @@ struct World::Machine {
   io::Instant alarm = io::kNever;        // asked for, in the machine's time
   io::Instant wake_queued = io::kNever;  // in world time; at most one wake is valid
   std::uint32_t wake_ticket = 0;
+  std::uint32_t vain_wakes = 0;   // in a row: they had no effect, and left the alarm where it was
   std::uint64_t wakes = 0;        // counts draws
   std::uint64_t disk_events = 0;  // counts draws
   std::uint64_t crashes = 0;

@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::size_t kMachinesMax = 4096;
 constexpr std::uint64_t kNodeIdMax = 65'535;
+constexpr std::uint32_t kVainWakesMax = 100;
 
 // Leaves simulated code after an assertion, up to the step that ran it.
 struct AssertionFailure {
@@ -568,8 +569,19 @@ void World::deliver_wake(Machine& machine, const Event& event) {
     queue_wake(machine);
     return;
   }
-  machine.alarm = io::kNever;
-  enter(machine, EventKind::wake, 0, [](io::Host& host) { host.on_wake(); });
+  const io::Instant due = std::exchange(machine.alarm, io::kNever);
+  enter(machine, EventKind::wake, 0, [&](io::Host& host) {
+    const std::uint64_t effects = machine.ports->effects();
+    host.on_wake();
+    // Not of a clock that stands still: there "now" is the same each time.
+    const bool vain =
+        machine.alarm == due && machine.ports->effects() == effects && due < now_at(machine).monotonic;
+    machine.vain_wakes = vain ? machine.vain_wakes + 1 : 0;
+  });
+  if (machine.vain_wakes < kVainWakesMax) return;
+  fail("busy-loop", "busy-loop",
+       "machine " + std::to_string(machine.id.value) + " was woken " + std::to_string(kVainWakesMax) +
+           " times in a row for a time that is past, did nothing, and asked for the same time again");
 }
 
 // True if the operation has to wait on: the device hangs.

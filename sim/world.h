@@ -7,6 +7,9 @@
 //
 // An *event* is something that a host got: a disk result, a message, a wake, a call, a reply, a boot, a
 // crash, a pause. Its record and the effects of its step are folded into chain().
+//
+// A host that is woken, does nothing, and asks for the same past time again would keep a real processor busy. A hundred of
+// those in a row fail the run ("busy-loop"). Who works in slices asks for now.
 #pragma once
 
 #include <cstdint>
@@ -85,7 +88,7 @@ struct CrashOrder {
 // Why a run is over. A signature names the failure without numbers that differ between runs, so that a
 // shrinker can tell two bugs apart.
 struct Failure {
-  std::string oracle;  // who says so: "assertion", "wire", or the harness's own
+  std::string oracle;  // who says so: "assertion", "busy-loop", "wire", or the harness's own
   std::string signature;
   std::string text;
   io::Instant time;

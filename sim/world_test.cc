@@ -215,6 +215,48 @@ TEST(World, ZeroDelayTimersDoNotStopTime) {
   EXPECT_EQ(world.time().ns, 1'000);
 }
 
+// What becomes of a host that asks, whenever it is woken, for the time that `next` tells.
+template <class Next>
+std::optional<Failure> failure_of_waker(const Next& next, bool frozen = false) {
+  Heard heard;
+  ScriptHost::Script script;
+  script.start = [&](io::Ports& ports) { ports.clock.wake_at(next(ports)); };
+  script.wake = script.start;
+  MachineOptions options;
+  options.id = NodeId(1);
+  options.factory = [&](io::Ports& ports) -> std::unique_ptr<io::Host> {
+    return std::make_unique<ScriptHost>(ports, script, heard);
+  };
+  World world({.seed = 1});
+  world.add(std::move(options));
+  world.boot_all();
+  const io::Instant end{io::milliseconds(100).ns};
+  if (frozen) world.freeze_clocks(NodeId(1), end);
+  world.run_until(end);
+  EXPECT_GE(world.events(), 100u);
+  return world.failure();
+}
+
+// Steps take no time here, so a deadline that nobody serves could burn a real processor and never be seen.
+TEST(World, ADeadlineThatIsNotServedIsABusyLoop) {
+  const auto failure = failure_of_waker([](io::Ports&) { return io::Instant{1'000}; });
+  ASSERT_TRUE(failure.has_value());
+  EXPECT_EQ(failure->oracle, "busy-loop");
+  EXPECT_EQ(failure->events, 101u);  // its boot, too
+}
+
+// Work in slices, or work that others can see, could be taken for one.
+TEST(World, WorkIsNoBusyLoop) {
+  const auto now = [](io::Ports& ports) { return ports.clock.now().monotonic; };
+  EXPECT_FALSE(failure_of_waker(now).has_value());
+  EXPECT_FALSE(failure_of_waker(now, true).has_value());
+  const auto with_effect = [](io::Ports& ports) {
+    ports.remote.cancel(io::CallId(1));
+    return io::Instant{1'000};
+  };
+  EXPECT_FALSE(failure_of_waker(with_effect).has_value());
+}
+
 TEST(World, CrashSilencesTheOldLife) {
   // Messages, timers, disk results or effects of a dead process could reach its successor.
   Heard heard_1, heard_2;

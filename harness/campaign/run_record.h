@@ -21,7 +21,7 @@ namespace reel::harness {
 
 enum class FailureClass : std::uint8_t {
   safety,       // an oracle or an assertion was broken
-  liveness,     // the healed core did not answer, or did not agree
+  liveness,     // the healed core did not answer, or did not agree; or somebody spun
   determinism,  // the same seed was another run the second time
   crash,        // the process died, or never ended
 };
