@@ -126,7 +126,7 @@ TEST(Scenarios, WhoCrashesWhileItIsBroughtUpGoesOn) {
         const std::uint64_t before = cluster.seen("group.needs_a_snapshot");
         cluster.restart(away);
         wait_for(client, [&] { return cluster.seen("group.needs_a_snapshot") > before; });
-        client.sleep(io::milliseconds(5 * i));
+        client.sleep(io::milliseconds(5) * i);
         cluster.crash(away);
       }
       EXPECT_GT(cluster.seen("group.snapshot_resumed"), 0u);
