@@ -180,7 +180,7 @@ TEST(Shrink, LeavesLittleOfWhatClientsChoose) {
   const auto shrunk = shrink(failing(tampering, seeded(1, Setting::calm, Workload::locks)), options);
   ASSERT_TRUE(shrunk.has_value()) << shrunk.error();
   EXPECT_GT(shrunk->before.decisions, 500u);
-  EXPECT_LE(shrunk->after.decisions, 10u);
+  EXPECT_LE(shrunk->after.decisions, 5u);  // six stay unless stretches are cut out
 }
 
 // Clients whose choices are all neutral could give up every request, or never end: no run would lose their choices then.
