@@ -222,13 +222,8 @@ std::optional<Failure> failure_of_waker(const Next& next, bool frozen = false) {
   ScriptHost::Script script;
   script.start = [&](io::Ports& ports) { ports.clock.wake_at(next(ports)); };
   script.wake = script.start;
-  MachineOptions options;
-  options.id = NodeId(1);
-  options.factory = [&](io::Ports& ports) -> std::unique_ptr<io::Host> {
-    return std::make_unique<ScriptHost>(ports, script, heard);
-  };
   World world({.seed = 1});
-  world.add(std::move(options));
+  add_script(world, 1, script, heard);
   world.boot_all();
   const io::Instant end{io::milliseconds(100).ns};
   if (frozen) world.freeze_clocks(NodeId(1), end);

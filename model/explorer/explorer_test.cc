@@ -54,16 +54,16 @@ void expect_all_reach_the_same(const Bounds& bounds) {
   reductions.refusals = false;
   const Reached all = reach(bounds, reductions);
   EXPECT_EQ(reach(bounds).judged, all.judged);
-  constexpr int kAny = 6;
-  for (int without = 0; without <= kAny; ++without) {
+  constexpr int kAll = 6;
+  for (int without = 0; without <= kAll; ++without) {
     reductions = {};
     reductions.refusals = false;
-    if (without == 0 || without == kAny) reductions.symmetry = false;
-    if (without == 1 || without == kAny) reductions.lazy_loss = false;
-    if (without == 2 || without == kAny) reductions.lazy_contact = false;
-    if (without == 3 || without == kAny) reductions.stale_messages = false;
-    if (without == 4 || without == kAny) reductions.overtaking = false;
-    if (without == 5 || without == kAny) reductions.sleep_sets = false;
+    if (without == 0 || without == kAll) reductions.symmetry = false;
+    if (without == 1 || without == kAll) reductions.lazy_loss = false;
+    if (without == 2 || without == kAll) reductions.lazy_contact = false;
+    if (without == 3 || without == kAll) reductions.stale_messages = false;
+    if (without == 4 || without == kAll) reductions.overtaking = false;
+    if (without == 5 || without == kAll) reductions.sleep_sets = false;
     EXPECT_EQ(reach(bounds, reductions).shapes, all.shapes) << "without reduction " << without;
   }
 }
