@@ -291,7 +291,7 @@ void RpcMachine::step(Step&& what) {
   inside.broken = watch.failed();
   watch.tell();
   const io::Instant due = std::min({inside.clock.wanted(), inside.reactor.next(), inside.streams.due()});
-  if (due != io::kNever) inside.outside.clock.wake_at(std::max(due, now));
+  if (due != io::kNever) inside.outside.clock.wake_at(due);
 }
 
 void RpcMachine::on_start() {

@@ -99,9 +99,10 @@ struct World::Machine {
   io::Instant alarm = io::kNever;        // asked for, in the machine's time
   io::Instant wake_queued = io::kNever;  // in world time; at most one wake is valid
   std::uint32_t wake_ticket = 0;
-  std::uint32_t vain_wakes = 0;   // in a row: they had no effect, and left the alarm where it was
-  std::uint64_t wakes = 0;        // counts draws
-  std::uint64_t disk_events = 0;  // counts draws
+  std::uint32_t silent_wakes = 0;  // in a row: they had no effect, and asked for the next one at once
+  std::uint32_t vain_wakes = 0;    // the last of those, which left the alarm where it was
+  std::uint64_t wakes = 0;         // counts draws
+  std::uint64_t disk_events = 0;   // counts draws
   std::uint64_t crashes = 0;
   io::Duration step{};       // of a slow machine
   io::Instant busy_until{};  // with the steps that it has to do first

@@ -14,6 +14,7 @@ namespace {
 constexpr std::size_t kMachinesMax = 4096;
 constexpr std::uint64_t kNodeIdMax = 65'535;
 constexpr std::uint32_t kVainWakesMax = 100;
+constexpr std::uint32_t kSilentWakesMax = 10'000;
 
 // Leaves simulated code after an assertion, up to the step that ran it.
 struct AssertionFailure {
@@ -573,15 +574,19 @@ void World::deliver_wake(Machine& machine, const Event& event) {
   enter(machine, EventKind::wake, 0, [&](io::Host& host) {
     const std::uint64_t effects = machine.ports->effects();
     host.on_wake();
+    const io::Instant now = now_at(machine).monotonic;
+    const bool spins = machine.ports->effects() == effects && machine.alarm <= now;
+    machine.silent_wakes = spins ? machine.silent_wakes + 1 : 0;
     // Not of a clock that stands still: there "now" is the same each time.
-    const bool vain =
-        machine.alarm == due && machine.ports->effects() == effects && due < now_at(machine).monotonic;
-    machine.vain_wakes = vain ? machine.vain_wakes + 1 : 0;
+    machine.vain_wakes = spins && machine.alarm == due && due < now ? machine.vain_wakes + 1 : 0;
   });
-  if (machine.vain_wakes < kVainWakesMax) return;
+  const bool vain = machine.vain_wakes >= kVainWakesMax;
+  if (!vain && machine.silent_wakes < kSilentWakesMax) return;
   fail("busy-loop", "busy-loop",
-       "machine " + std::to_string(machine.id.value) + " was woken " + std::to_string(kVainWakesMax) +
-           " times in a row for a time that is past, did nothing, and asked for the same time again");
+       "machine " + std::to_string(machine.id.value) + " was woken " +
+           std::to_string(vain ? kVainWakesMax : kSilentWakesMax) +
+           " times in a row, did nothing, and asked " +
+           (vain ? "for the same past time again" : "to be woken again at once"));
 }
 
 // True if the operation has to wait on: the device hangs.

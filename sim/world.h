@@ -9,7 +9,7 @@
 // crash, a pause. Its record and the effects of its step are folded into chain().
 //
 // A host that is woken, does nothing, and asks for the same past time again would keep a real processor busy. A hundred of
-// those in a row fail the run ("busy-loop"). Who works in slices asks for now.
+// those in a row fail the run ("busy-loop"). Who works in slices asks for now, and has an effect or a rest in one of ten thousand.
 #pragma once
 
 #include <cstdint>

@@ -225,7 +225,7 @@ std::optional<Failure> failure_of_waker(const Next& next, bool frozen = false) {
   World world({.seed = 1});
   add_script(world, 1, script, heard);
   world.boot_all();
-  const io::Instant end{io::milliseconds(100).ns};
+  const io::Instant end{io::seconds(1).ns};
   if (frozen) world.freeze_clocks(NodeId(1), end);
   world.run_until(end);
   EXPECT_GE(world.events(), 100u);
@@ -240,11 +240,23 @@ TEST(World, ADeadlineThatIsNotServedIsABusyLoop) {
   EXPECT_EQ(failure->events, 101u);  // its boot, too
 }
 
+// Who polls for what another machine will bring asks for a new time in each step.
+TEST(World, PollingIsABusyLoop) {
+  const auto failure = failure_of_waker([](io::Ports& ports) { return ports.clock.now().monotonic; });
+  ASSERT_TRUE(failure.has_value());
+  EXPECT_EQ(failure->oracle, "busy-loop");
+  EXPECT_EQ(failure->events, 10'001u);
+}
+
 // Work in slices, or work that others can see, could be taken for one.
 TEST(World, WorkIsNoBusyLoop) {
-  const auto now = [](io::Ports& ports) { return ports.clock.now().monotonic; };
-  EXPECT_FALSE(failure_of_waker(now).has_value());
-  EXPECT_FALSE(failure_of_waker(now, true).has_value());
+  std::uint32_t slices = 0;
+  const auto in_slices = [&slices](io::Ports& ports) {
+    return ports.clock.now().monotonic + io::microseconds(++slices % 9'000 == 0 ? 1 : 0);
+  };
+  EXPECT_FALSE(failure_of_waker(in_slices).has_value());
+  EXPECT_GT(slices, 20'000u);
+  EXPECT_FALSE(failure_of_waker(in_slices, true).has_value());
   const auto with_effect = [](io::Ports& ports) {
     ports.remote.cancel(io::CallId(1));
     return io::Instant{1'000};
