@@ -159,6 +159,10 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
   replica.life = life;
   replica.hard_state = note.hard_state;
   replica.role = Role::follower;
+  // A snapshot that does not fit the log takes its place (Raft, figure 13), and the crash may have come before the node heard that it
+  // had. That it is of what was committed is checked below.
+  const bool installed =
+      note.last.index + std::uint64_t{1} == note.first && !replica.holds(note.last.index, note.last.term);
   if (Finding finding = restore_log(group, slot, note.last)) return finding;
   replica.durable = replica.last();
   // A manifest may know of commits whose entries never became durable here: they have to come again. What lies before the
@@ -167,7 +171,7 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
   replica.commit = std::max(base, std::min(note.commit, note.last.index));
   replica.first = base + std::uint64_t{1};
   replica.applied = {};
-  if (!forgot && !amnesia && !replica.holds(durable, durable_term)) {
+  if (!forgot && !amnesia && !installed && !replica.holds(durable, durable_term)) {
     return violation("durable-lost", "node ", nodes_[slot], " lost entry ", durable, " of term ",
                      durable_term, " of group ", note.group,
                      ", which it had reported durable; its log now ends at ", note.last.index, " of term ",

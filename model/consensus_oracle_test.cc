@@ -695,6 +695,25 @@ TEST(ConsensusOracle, SnapshotsThatAreRight) {
   EXPECT_EQ(cluster.boot(kC, 2, {Term(1), Index(3)}, 0, {}, 0, 4), "durable-lost");
 }
 
+TEST(ConsensusOracle, ASnapshotThatWasInstalledRightBeforeACrash) {
+  // It replaces a durable entry that was never committed; that must not excuse a log that only lost its end, or a wrong snapshot.
+  const auto boot_with = [](EntryId snapshot) {
+    Cluster cluster;
+    commit_five(cluster);
+    EXPECT_EQ(cluster.replicate({kA}, entry(1, 6)), "");
+    EXPECT_EQ(cluster.elect(kB, 2, {kB, kC}), "");
+    EXPECT_EQ(cluster.restore(kC, {Term(1), Index(5)}), "");
+    EXPECT_EQ(cluster.replicate({kB, kC}, entry(2, 6)), "");
+    EXPECT_EQ(cluster.commit(kB, 6), "");
+    EXPECT_EQ(cluster.replicate({kB}, entry(2, 7)), "");
+    cluster.crash(kA);
+    return cluster.boot(kA, 2, snapshot, 1, kA, 0, snapshot.index.value + 1);
+  };
+  EXPECT_EQ(boot_with({Term(2), Index(6)}), "");
+  EXPECT_EQ(boot_with({Term(1), Index(5)}), "durable-lost");
+  EXPECT_EQ(boot_with({Term(2), Index(7)}), "snapshot");
+}
+
 TEST(ConsensusOracle, WhatASnapshotHoldsCountsAsACopy) {
   // Else the first commit after a snapshot was installed would look as if it had no quorum.
   Cluster cluster;

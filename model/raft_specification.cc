@@ -58,7 +58,10 @@ RaftSpecification::Finding RaftSpecification::on(Group& group, NodeId node, cons
   if (forgot && !replica.hard_state.forgot)
     replica.lost.assign(replica.log.begin(),
                         replica.log.begin() + static_cast<std::ptrdiff_t>(replica.durable.value));
-  for (std::size_t i = 0; !forgot && !amnesia && i < replica.durable.value; ++i) {
+  // The step "install", of which the node had not heard yet.
+  const bool installed =
+      note.last.index + 1 == note.first && !replica.holds(note.last) && is_committed(group, note.last);
+  for (std::size_t i = 0; !forgot && !amnesia && !installed && i < replica.durable.value; ++i) {
     if (i < log->size() && (*log)[i] == replica.log[i]) continue;
     return violation(kOracle, "restart: node ", node, " lost entry ", i + 1, ", which was durable");
   }

@@ -122,6 +122,22 @@ TEST(RaftSpecification, RestartsKeepWhatWasDurableAndCounted) {
   EXPECT_EQ(Told().elect().breaks(kC, Told::booted(1, entry(1, 7).id())), "restart");
 }
 
+// A crash may come between an installation and the note of it; only what was committed may take the place of what was durable.
+TEST(RaftSpecification, ARestartMayFindASnapshotInstalled) {
+  for (const bool committed : {false, true}) {
+    Told told;
+    told.elect().step(kA, Told::appended(entry(1, 2))).step(kA, Told::durable(2));
+    told.step(kB, Told::state(2, kB)).step(kC, Told::state(2, kB)).step(kB, Told::leads(kB, 2));
+    told.step(kB, Told::appended(entry(2, 2))).step(kB, Told::durable(2));
+    told.step(kC, Told::appended(entry(1, 1)))
+        .step(kC, Told::appended(entry(2, 2)))
+        .step(kC, Told::durable(2));
+    if (committed) told.step(kB, Told::committed(2));
+    const node::NoteBooted booted{kGroup, {Term(1), kA}, Index(3), entry(2, 2).id(), Index()};
+    EXPECT_EQ(told.breaks(kA, booted), committed ? "nothing" : "restart");
+  }
+}
+
 // What a snapshot stands for is no step of the abstract log, and must not be taken for one that is missing.
 TEST(RaftSpecification, SnapshotsAreOfWhatWasCommitted) {
   const auto restored = [](std::uint64_t term, std::uint64_t index) {
