@@ -14,7 +14,8 @@
 namespace reel::harness {
 namespace {
 
-// How long the healed core may take to answer everything and to agree.
+// How long the healed core may take to answer everything and to agree, for each unit of `scale`: that multiplies what clients have
+// left to ask, and how long they think.
 constexpr io::Duration kSettleMax = io::seconds(120);
 // Where nobody promises that it can: what it does wrong, it does soon.
 constexpr io::Duration kSettleUnbounded = io::seconds(10);
@@ -549,7 +550,7 @@ void Simulation::heal_and_settle() {
   }
   faults_->heal(healed);
   const bool bounded = options_.mode == Mode::bounded;
-  const io::Instant bound = world_->time() + (bounded ? kSettleMax : kSettleUnbounded);
+  const io::Instant bound = world_->time() + (bounded ? kSettleMax * options_.scale : kSettleUnbounded);
   const io::Instant limit = std::min(bound, stop_at_.value_or(bound));
   const auto waiting = [this] { return !clients_done() || !core_agrees(); };
   bool done = advance_while(waiting, limit);
@@ -614,7 +615,7 @@ bool Simulation::widen_core(std::vector<NodeId> healed, const Predicate& waiting
   }
   std::sort(core_.begin(), core_.end());
   faults_->widen(healed);
-  const io::Instant bound = world_->time() + kSettleMax;
+  const io::Instant bound = world_->time() + kSettleMax * options_.scale;
   return advance_while(waiting, std::min(bound, stop_at_.value_or(bound)));
 }
 
