@@ -43,6 +43,8 @@ struct Repeats {
   std::uint64_t out_of_order = 0;  // an earlier call is missing at the leader
   // A member of a reader group joins again: it stood still until its patience had run out.
   std::uint64_t overslept = 0;
+  // It reports at once: what it would read is dropped, so the share may be another's.
+  std::uint64_t doubted = 0;
 };
 
 // The pause after the n-th failure in a row: doubles from `min` to `max`, with jitter of a half downwards, drawn by key.

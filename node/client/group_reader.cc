@@ -50,7 +50,7 @@ void GroupReader::pump(const io::Now& now, Calls& out) {
   for (auto& [group, share] : shares_) {
     if (share.reader == nullptr) continue;
     share.reader->pump(now, out);
-    if (share.reader->failure()) failure_ = *share.reader->failure();
+    if (share.reader->failure()) look_at_failure(share);
   }
   if (!failure_) return;
   if (sent_) out.cancel(sent_->call);  // its answer would give shares again
@@ -58,7 +58,18 @@ void GroupReader::pump(const io::Now& now, Calls& out) {
   lose_all(out);
 }
 
+void GroupReader::look_at_failure(Share& share) {
+  if (!share.reader->is_truncated() || (share.doubted && *share.doubted < answered_)) {
+    failure_ = *share.reader->failure();
+  } else if (!share.doubted) {
+    share.doubted = reports_;
+    next_report_ = now_;
+    ++repeats_.doubted;
+  }
+}
+
 void GroupReader::send_report(const io::Now& now, Calls& out) {
+  ++reports_;
   ReaderGroupCall report;
   report.name = options_.name;
   report.member = options_.member;
@@ -170,6 +181,7 @@ void GroupReader::take(const ReaderGroupResult& result, Calls& out) {
     return;
   }
   if (state_ != State::leaving) state_ = State::member;
+  answered_ = reports_;
   members_ = result.members;
   lapses_ = sent.at + options_.patience;
   for (const ReaderProgress& progress : sent.progress) {
@@ -213,6 +225,7 @@ void GroupReader::gain(const ReaderShare& given, std::size_t shares) {
 void GroupReader::read(GroupId group, Share& share, std::size_t shares) {
   constexpr std::uint64_t kBytesMin = 4096;
   share.revoked = false;
+  share.doubted.reset();
   ReaderOptions reader;
   reader.nodes = options_.nodes;
   std::rotate(reader.nodes.begin(),

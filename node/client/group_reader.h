@@ -11,6 +11,8 @@
 //   member's patience, counted from when the answered report was sent, all shares are given up here, too.
 // - A revoked share is read no more; it is released as soon as the application is done with what it was handed. When
 //   whoever waited for it is gone before that, it is read on.
+// - That a share's history is dropped ends the member only if the coordinator says afterwards that the share is still its own: a
+//   member whose clock stood still cannot know that another one has read on.
 //
 // Bounds: one report in flight; each share holds at most one feed answer, of its part of bytes_total and an entry.
 // Cost: a report each third of the patience, or `report_delay` after progress.
@@ -119,7 +121,7 @@ class GroupReader {
   std::uint32_t members() const { return members_; }  // of the group, as of the last answer
   // All that was committed when a node answered last, of each share, is handed over and done.
   bool caught_up() const;
-  // Set when going on makes no sense (unauthorized, malformed, too many members; or damage in a feed).
+  // Set when going on makes no sense (unauthorized, malformed, too many members; or damage in a feed, or dropped history).
   const std::optional<std::string>& failure() const { return failure_; }
   const Repeats& repeats() const { return repeats_; }
   NodeId target() const { return options_.nodes[target_]; }
@@ -133,6 +135,7 @@ class GroupReader {
     TxnId done;
     TxnId reported;  // and the cluster has it
     bool revoked = false;
+    std::optional<std::uint64_t> doubted;  // its history is dropped: so many reports had been sent by then
     bool releasable() const { return revoked && done == handed; }
   };
   // The report in flight.
@@ -145,6 +148,7 @@ class GroupReader {
   };
 
   io::Instant report_due() const;
+  void look_at_failure(Share& share);
   void send_report(const io::Now& now, Calls& out);
   void take(const ReaderGroupResult& result, Calls& out);
   void gain(const ReaderShare& given, std::size_t shares);
@@ -169,6 +173,8 @@ class GroupReader {
   std::uint32_t failures_ = 0;
   std::uint32_t members_ = 0;
   std::uint64_t gains_ = 0;
+  std::uint64_t reports_ = 0;   // that were sent
+  std::uint64_t answered_ = 0;  // the last of them whose answer named the shares
   io::Instant now_{INT64_MIN};  // of the last pump: done() has no clock
   Repeats repeats_;
   std::optional<std::string> failure_;

@@ -227,5 +227,41 @@ TEST_F(GroupReaderTest, TellsStandingStillFromGettingNoAnswer) {
   EXPECT_EQ(reader->repeats().overslept, 1u);
 }
 
+class DroppedHistory : public GroupReaderTest {
+ protected:
+  static constexpr ReaderShare kShare{GroupId(1), Epoch(1), TxnId(0), false};
+  void refuse_feed() {
+    CallError error;
+    error.code = ErrorCode::truncated;
+    error.text = "dropped";
+    EXPECT_TRUE(reader->on_reply(feeds.back().call, error, now, out));
+    pump();
+    pump();
+  }
+};
+
+// A member whose clock stood still believes in a share that another one has read on: it could end for good over that.
+TEST_F(DroppedHistory, OfAShareThatIsAnothersByNowEndsNothing) {
+  assign({kShare});
+  refuse_feed();
+  ASSERT_EQ(reports.size(), 2u);
+  assign({{GroupId(1), Epoch(3), TxnId(9), false}});
+  EXPECT_FALSE(reader->failure());
+  EXPECT_EQ(std::get<FeedCall>(feeds.back().body).from, TxnId(9));
+}
+
+// It could wait for ever for what is gone, or believe an answer that is older than the refusal.
+TEST_F(DroppedHistory, OfItsOwnShareEndsTheMember) {
+  assign({kShare});
+  pass(io::seconds(1));
+  refuse_feed();
+  ASSERT_EQ(reports.size(), 2u);
+  assign({kShare});
+  EXPECT_FALSE(reader->failure());
+  ASSERT_EQ(reports.size(), 3u);
+  assign({kShare});
+  EXPECT_EQ(reader->failure(), "dropped");
+}
+
 }  // namespace
 }  // namespace reel::client

@@ -69,6 +69,7 @@ bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& 
       (error->code == ErrorCode::unauthorized || error->code == ErrorCode::no_such_partition ||
        error->code == ErrorCode::truncated)) {
     failure_ = error->text;
+    truncated_ = error->code == ErrorCode::truncated;
     return true;
   }
   const bool overloaded = error != nullptr && error->code == ErrorCode::overloaded;

@@ -85,6 +85,7 @@ class Reader {
   const std::optional<std::string>& failure() const {
     return failure_;
   }  // damage or refusal: nothing more comes
+  bool is_truncated() const { return truncated_; }  // the failure is that history begins behind next()
   NodeId target() const { return options_.nodes[target_]; }
   const Repeats& repeats() const { return repeats_; }
 
@@ -127,6 +128,7 @@ class Reader {
   std::vector<Silence> silences_;  // by node
   std::uint32_t failures_ = 0;
   bool answered_ = false;
+  bool truncated_ = false;
   Repeats repeats_;
   std::optional<std::string> failure_;
 };
