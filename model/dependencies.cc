@@ -603,8 +603,10 @@ std::string Dependencies::explain(const CycleStep& step) const {
       return text + "it returned at " + time_text(history_[step.from].returned) + ", before the call at " +
              time_text(history_[step.edge.to].call);
   }
-  if (step.edge.level == Level::process) text += " (by the order of a process)";
-  if (step.edge.level == Level::realtime) text += " (by real time)";
+  if (step.edge.level == Level::process)
+    text += " (if each process sees the versions of the key in their order)";
+  if (step.edge.level == Level::realtime)
+    text += " (if who is called later sees no earlier version of the key)";
   return text;
 }
 

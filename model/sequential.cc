@@ -99,6 +99,9 @@ State LogModel::step(State state, const Operation& operation) {
     case log_verb::kAppend: return append(state, operation);
     case log_verb::kHighWater:
       return operation.open() || nodes_[state].length == operation.output.first ? state : kRefused;
+    case log_verb::kRead:
+      if (!operation.open() && nodes_[state].length != operation.output.first) return kRefused;
+      [[fallthrough]];
     case log_verb::kPrefix:
       if (operation.open()) return state;
       if (nodes_[state].length < operation.output.first) return kRefused;

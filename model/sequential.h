@@ -52,8 +52,9 @@ inline constexpr std::uint64_t kCas =
 namespace log_verb {
 inline constexpr std::uint64_t kAppend = 0;  // input.first: the value (a digest of it); output.first: its id
 inline constexpr std::uint64_t kHighWater = 1;  // output.first: the next id, linearizable
-inline constexpr std::uint64_t kPrefix =
-    2;  // output: how many values from id 0 on were seen, and their digest;
+// Output: how many values from id 0 on were seen, and their digest. A prefix may end anywhere, as a feed does; a read has all.
+inline constexpr std::uint64_t kPrefix = 2;
+inline constexpr std::uint64_t kRead = 3;
 }  // namespace log_verb
 
 // The digest of a log after `value`; of the empty log 0.
@@ -69,7 +70,7 @@ class LogModel {
 
   // Optional evidence, which turns an exponential search for the order of unanswered appends into a walk: an
   // operation of this history that returned saw `value` at `id`. It is verified, never trusted: whoever saw
-  // it is a kPrefix operation that must be legal by itself. With evidence an illegal history is found out at
+  // it is a kPrefix or kRead operation that must be legal by itself. With evidence an illegal history is found out at
   // the latest where it would be without, and perhaps earlier.
   void learn(std::uint64_t id, std::uint64_t value);
   // Optional, after everything was learned: this is the whole history. Then open appends that no evidence

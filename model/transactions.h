@@ -96,9 +96,15 @@ struct TransactionReport {
   std::uint64_t counted = 0;       // transactions that happened
   std::uint64_t dependencies = 0;  // ww, wr and rw between them
 
-  bool violates(Isolation model) const { return (found & forbidden_by(model)) != 0; }
+  // For whoever knows more (serial_search.h): the weakest model that is violated although no anomaly shows it.
+  std::optional<Isolation> refuted;
+
+  bool violates(Isolation model) const {
+    return (found & forbidden_by(model)) != 0 ||
+           (refuted && (forbidden_by(*refuted) & ~forbidden_by(model)) == 0);
+  }
   // As far as the method goes (above): nothing speaks against it.
-  bool satisfies(Isolation model) const { return ((found | undecided) & forbidden_by(model)) == 0; }
+  bool satisfies(Isolation model) const { return !violates(model) && (undecided & forbidden_by(model)) == 0; }
   // The strongest models that are satisfied, and the weakest that are violated: no other of the kind is stronger, or weaker.
   [[nodiscard]] std::vector<Isolation> strongest() const;
   [[nodiscard]] std::vector<Isolation> weakest_violated() const;

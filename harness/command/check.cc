@@ -91,6 +91,8 @@ std::string CheckCommand::read_text() const {
     size += static_cast<std::size_t>(in.gcount());
   }
   if (!in.eof()) misuse("cannot read the history '" + shown(path) + "'");
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+  if (text.starts_with(kByteOrderMark)) text.erase(0, kByteOrderMark.size());
   return text;
 }
 
@@ -175,6 +177,11 @@ EventCount CheckCommand::read(const std::string& text, HistoryFormat of, const E
   const auto count = read_events(text, of, sink);
   show_done();
   if (!count) misuse(path + ":" + std::to_string(count.error().line) + ": " + count.error().reason);
+  if (count->events == 0) {
+    misuse(fmt::format(
+        "{}: read as {}, it has no event of a client; `reel check --help` shows how they are written", path,
+        name_of(of)));
+  }
   return *count;
 }
 
@@ -368,7 +375,8 @@ Exit CheckCommand::check_transactions(const std::string& text, HistoryFormat of,
                  history.line_of(history.ends()[*judgement->first_bad]), judgement->first_anomaly);
     }
     const std::string strongest = names_of(report.strongest());
-    fmt::print("still satisfied: {}; {} dependencies between {} transactions that happened\n",
+    fmt::print("{}: {}; {} dependencies between {} transactions that happened\n",
+               rules.model == CheckModel::rw_register ? "nothing was found against" : "still satisfied",
                strongest.empty() ? "no model that is known here" : strongest, report.dependencies,
                report.counted);
   }
@@ -400,7 +408,8 @@ void add_check(CLI::App& app, Run& run) {
       "  cas-register  also cas: [from to]\n"
       "  kv            put, append: a string; get: the string when it is ok\n"
       "  log           append: the value, with \"id\" when it is ok; read: all values from the first on; "
-      "high-water: their number\n"
+      "high-water: their number;\n"
+      "                feed: as read, but it may end early\n"
       "  list-append   any f: [[\"append\", key, value], [\"r\", key, list], ...]\n"
       "  rw-register   any f: [[\"w\", key, value], [\"r\", key, value], ...]\n"
       "Exit status: 0 ok; 1 illegal, or unknown because the budget was spent; 2 wrong use, or no history.\n"

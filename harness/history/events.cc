@@ -38,8 +38,8 @@ class EventReader {
   bool read_json_line(std::string_view line, std::uint64_t number);
   bool read_log_line(std::string_view line, std::uint64_t number);
   bool take_map(const Form& map, std::uint64_t line);
-  // False: it is nobody's.
-  bool take_process(const Form& form, Event& event, std::string& problem) const;
+  // False: it is nobody's, or `problem` says what is wrong.
+  bool take_process(const Form& form, bool is_info, Event& event, std::string& problem) const;
   bool hand_over(const Event& event);
 
   std::string_view text_;
@@ -104,7 +104,7 @@ bool EventReader::read_log_line(std::string_view line, std::uint64_t number) {
   std::string problem = "the word before the first tab is no process";
   if (!who || !name.at_end()) return fail(number, std::move(problem));
   problem.clear();
-  const bool client = take_process(*who, event, problem);
+  const bool client = take_process(*who, line.substr(tab + 1).starts_with(":info"), event, problem);
   if (!problem.empty()) return fail(number, std::move(problem));
   if (!client) {
     ++count_.skipped;
@@ -132,12 +132,14 @@ bool EventReader::read_log_line(std::string_view line, std::uint64_t number) {
   return hand_over(event);
 }
 
-bool EventReader::take_process(const Form& form, Event& event, std::string& problem) const {
+bool EventReader::take_process(const Form& form, bool is_info, Event& event, std::string& problem) const {
   if (form.kind == Form::Kind::integer && form.integer >= 0) {
     event.process = static_cast<std::uint64_t>(form.integer);
     return true;
   }
-  if (!is_name(form)) problem = "a process must be a number from 0 on, or a name that is not a client's";
+  const bool is_other = is_name(form) && (is_info || form.text.find("nemesis") != std::string_view::npos);
+  if (!is_other)
+    problem = "the process of a client must be a number from 0 on, and is " + text_of(form, forms_);
   return false;
 }
 
@@ -149,13 +151,13 @@ bool EventReader::take_map(const Form& map, std::uint64_t line) {
   Event event;
   event.line = line;
   std::string problem;
-  const bool client = take_process(*process, event, problem);
+  const Form* type = forms_.find(map, "type");
+  const bool client = take_process(*process, type != nullptr && type->text == "info", event, problem);
   if (!problem.empty()) return fail(line, std::move(problem));
   if (!client) {
     ++count_.skipped;
     return true;
   }
-  const Form* type = forms_.find(map, "type");
   const Form* f = forms_.find(map, "f");
   if (type == nullptr || !is_name(*type)) return fail(line, "an event has no type");
   if (f == nullptr || !is_name(*f) || f->text.empty()) return fail(line, "an event has no f");

@@ -7,7 +7,8 @@
 //   edn     the same as maps, which is what Jepsen stores: one behind the other, or in one vector.
 //   jepsen-log  the lines that Jepsen prints: anything, then process, type, f and value divided by tabs. Lines without a tab and
 //           a ':' behind it are no events.
-// Events stand in the order in which they happened. A process is a number from 0 on; those of others (`:nemesis`) are skipped.
+// Events stand in the order in which they happened. A process is a number from 0 on. Events of one that has a name are skipped
+// if it is a nemesis, or if they are `info`; any other would be a client's, and is refused.
 #pragma once
 
 #include <cstdint>

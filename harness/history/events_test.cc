@@ -98,6 +98,8 @@ TEST(Events, JepsenLog) {
 TEST(Events, WhatIsNoClientIsSkipped) {
   // The nemesis has no history of its own.
   EXPECT_EQ(read("{:process :nemesis, :type :info, :f :start}", HistoryFormat::edn).skipped, 1u);
+  EXPECT_EQ(read("{:process :nemesis, :type :invoke, :f :start}", HistoryFormat::edn).skipped, 1u);
+  EXPECT_EQ(read("{:process :operator, :type :info, :f :start}", HistoryFormat::edn).skipped, 1u);
   EXPECT_EQ(
       read("{\"process\": \"nemesis\", \"type\": \"info\", \"f\": \"start\"}", HistoryFormat::jsonl).skipped,
       1u);
@@ -129,7 +131,11 @@ TEST(Events, RefusalsNameTheLineAndTheReason) {
       {HistoryFormat::jsonl, "[1]", "1: an event must be a map, and is [1]"},
       {HistoryFormat::jsonl, "{\"process\": 01}", "1: '01' is no number"},
       {HistoryFormat::jsonl, "{\"process\": -1}",
-       "1: a process must be a number from 0 on, or a name that is not a client's"},
+       "1: the process of a client must be a number from 0 on, and is -1"},
+      {HistoryFormat::jsonl, R"({"process": "c1", "type": "invoke", "f": "read"})",
+       "1: the process of a client must be a number from 0 on, and is \"c1\""},
+      {HistoryFormat::jepsen_log, "INFO - :a\t:ok\t:read\t1",
+       "1: the process of a client must be a number from 0 on, and is :a"},
       {HistoryFormat::jsonl, "{\"process\": 1, \"type\": \"okay\", \"f\": \"read\"}",
        "1: the type \"okay\" is none of invoke, ok, fail and info"},
       {HistoryFormat::jsonl, "{\"process\": 1, \"f\": \"read\"}", "1: an event has no type"},
@@ -138,7 +144,7 @@ TEST(Events, RefusalsNameTheLineAndTheReason) {
       {HistoryFormat::jsonl, "{\"a\nb\": 1}", "1: a '\"' is missing at the end of a string"},
       {HistoryFormat::edn, "{:process 0,\n\n :type :ok", "3: a '}' is missing"},
       {HistoryFormat::edn, "{:process 0 :type}", "1: a map has a key without a value"},
-      {HistoryFormat::edn, "[{:process :a}\n", "2: a ']' is missing at the end"},
+      {HistoryFormat::edn, "[{:process :nemesis}\n", "2: a ']' is missing at the end"},
       {HistoryFormat::edn, "[]\n[]", "2: there is something behind the vector's end"},
       {HistoryFormat::edn, "}", "1: a value cannot begin with '}'"},
       {HistoryFormat::jepsen_log, "x\nINFO - 0\t:perhaps\t:read\tnil",
@@ -163,8 +169,8 @@ TEST(Forms, EdnValues) {
   EXPECT_EQ(edn("\\space"), "\\space");
   EXPECT_EQ(edn("[\\[ \\]]"), "[\\[ \\]]");
   EXPECT_EQ(edn("[1,2 #_3 4]"), "[1 2 4]");
-  EXPECT_EQ(edn("#{1 2}"), "[1 2]");
-  EXPECT_EQ(edn("{:a [1 {:b nil}] \"c\" true}"), "{:a [1 {:b nil}] \"c\" true}");
+  EXPECT_EQ(edn("#{2 1}"), "#{1 2}");
+  EXPECT_EQ(edn("{:a [1 {:b nil}] \"c\" true}"), "{\"c\" true :a [1 {:b nil}]}");
   EXPECT_EQ(edn("\"a\\\"b\\\\\""), "\"a\\\"b\\\\\"");
   EXPECT_EQ(edn("1 2"), "1 and more");
   EXPECT_EQ(edn("#_1 2"), "2");

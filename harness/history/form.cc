@@ -62,6 +62,22 @@ bool is_json_number(std::string_view word) {
   return at == word.size();
 }
 
+void write_form(std::string& out, const Form& form, const Forms& forms, std::size_t max);
+
+void write_unordered(std::string& out, const Form& form, const Forms& forms, std::size_t max) {
+  const std::span<const Form> parts = forms.parts(form);
+  std::vector<std::string> entries;
+  for (std::size_t at = 0; at < parts.size(); ++at) {
+    const bool is_value = !form.is_set && at % 2 == 1;
+    write_form(is_value ? entries.back() += ' ' : entries.emplace_back(), parts[at], forms, max);
+  }
+  std::sort(entries.begin(), entries.end());
+  out += form.is_set ? "#{" : "{";
+  const char* divider = "";
+  for (const std::string& entry : entries) (out += std::exchange(divider, " ")) += entry;
+  out += '}';
+}
+
 void write_form(std::string& out, const Form& form, const Forms& forms, std::size_t max) {
   if (out.size() > max) return;
   switch (form.kind) {
@@ -82,14 +98,14 @@ void write_form(std::string& out, const Form& form, const Forms& forms, std::siz
     case Form::Kind::list:
     case Form::Kind::map: break;
   }
-  const bool list = form.kind == Form::Kind::list;
-  out += list ? '[' : '{';
+  if (form.kind == Form::Kind::map || form.is_set) return write_unordered(out, form, forms, max);
+  out += '[';
   const char* divider = "";
   for (const Form& part : forms.parts(form)) {
     out += std::exchange(divider, " ");
     write_form(out, part, forms, max);
   }
-  out += list ? ']' : '}';
+  out += ']';
 }
 
 }  // namespace
@@ -177,6 +193,7 @@ bool FormReader::read_dispatch(Forms& forms, Form& form, unsigned depth) {
   if (text_[at_] == '{') {
     ++at_;
     form.kind = Form::Kind::list;
+    form.is_set = true;
     return read_parts(forms, form, '}', depth);
   }
   Form skipped;

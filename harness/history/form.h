@@ -33,6 +33,7 @@ struct Form {
   };
 
   Kind kind = Kind::nil;
+  bool is_set = false;  // list: the order of its parts means nothing
   std::int64_t integer = 0;
   std::string_view text;
   std::uint32_t first = 0;  // list, map: the parts, Forms::parts()
@@ -92,7 +93,8 @@ class FormReader {
   std::string problem_;
 };
 
-// As EDN, at most some hundred characters of it; for messages, and to tell values apart where `whole`.
+// As EDN, at most some hundred characters of it; for messages, and to tell values apart where `whole`: so the parts of a set
+// and the entries of a map are sorted.
 [[nodiscard]] std::string text_of(const Form& form, const Forms& forms, bool whole = false);
 
 }  // namespace reel::harness

@@ -264,6 +264,21 @@ void search_order(const TransactionHistory& history, model::Level level,
   judgement.why_unknown = "the search found an order that its own replay refuses: " + *complaint;
 }
 
+// Registers: a serializable model must not be named as satisfied where the search knows better. From the strongest on, as long as
+// they fail; `wanted` has had its search.
+void refute_models(const TransactionHistory& history, model::Isolation wanted, std::uint64_t steps_max,
+                   TransactionJudgement& judgement) {
+  using enum model::Isolation;
+  for (const model::Isolation each : {strict_serializable, strong_session_serializable, serializable}) {
+    if (!judgement.report.satisfies(each)) continue;
+    const Verdict verdict =
+        each == wanted ? judgement.verdict
+                       : model::find_serial_order(history.transactions(), *level_of(each), steps_max).verdict;
+    if (verdict != Verdict::illegal) return;
+    judgement.report.refuted = each;
+  }
+}
+
 }  // namespace
 
 std::expected<TransactionJudgement, std::string> judge(const TransactionHistory& history,
@@ -295,6 +310,7 @@ std::expected<TransactionJudgement, std::string> judge(const TransactionHistory&
       judgement.why_unknown = "the checker found an order that its own replay refuses: " + *complaint;
     }
   }
+  if (options.type == model::DataType::reg) refute_models(history, wanted, options.steps_max, judgement);
   if (judgement.verdict == Verdict::illegal) find_first_bad(history, wanted, options, judgement);
   return judgement;
 }

@@ -155,9 +155,24 @@ TEST(Meaning, TheLogHasIdsAndAnOrder) {
   const std::string two =
       "0 invoke append :a; 1 invoke append :b; 0 ok append :value :a :id 1; 1 ok append :value :b :id 0;";
   EXPECT_TRUE(is_ok(two + "2 invoke read; 2 ok read [:b :a]; 2 invoke high-water; 2 ok high-water 2", rules));
-  EXPECT_TRUE(is_ok(two + "2 invoke read; 2 ok read [:b]", rules));
+  EXPECT_FALSE(is_ok(two + "2 invoke read; 2 ok read [:b]", rules));
+  EXPECT_TRUE(is_ok("2 invoke read;" + two + "2 ok read [:b]", rules));
+  EXPECT_TRUE(is_ok(two + "2 invoke feed; 2 ok feed [:b]", rules));
+  EXPECT_FALSE(is_ok(two + "2 invoke feed; 2 ok feed [:a]", rules));
   EXPECT_FALSE(is_ok(two + "2 invoke read; 2 ok read [:a :b]", rules));
   EXPECT_FALSE(is_ok(two + "2 invoke high-water; 2 ok high-water 1", rules));
+}
+
+TEST(Meaning, MapsAndSetsHaveNoOrder) {
+  // A store that gives back what was written, in an order of its own, could be called wrong.
+  const auto reads = [](const std::string& written, const std::string& read) {
+    return is_ok("0 invoke write " + written + "; 0 ok write; 0 invoke read; 0 ok read " + read,
+                 rules_of(CheckModel::reg));
+  };
+  EXPECT_TRUE(reads("{:a 1 :b #{1 2}}", "{:b #{2 1} :a 1}"));
+  EXPECT_FALSE(reads("{:a 1 :b 2}", "{:a 2 :b 1}"));
+  EXPECT_FALSE(reads("[1 2]", "[2 1]"));
+  EXPECT_FALSE(reads("#{1 2}", "[1 2]"));
 }
 
 TEST(Meaning, WhatIsNoHistoryIsRefused) {

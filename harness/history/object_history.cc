@@ -177,6 +177,8 @@ ObjectHistory::Problem ObjectHistory::take_log_input(std::string_view f, const F
   } else if (f == "high-water") {
     operation.verb = log_verb::kHighWater;
   } else if (f == "read") {
+    operation.verb = log_verb::kRead;
+  } else if (f == "feed") {
     operation.verb = log_verb::kPrefix;
   } else {
     return "log has no operation '" + std::string(f) + "'";
@@ -326,6 +328,8 @@ std::string ObjectHistory::describe(const Operation& operation) const {
                (done ? " as " + std::to_string(operation.output.first) : "");
       case log_verb::kHighWater:
         return who + "got the high-water mark " + std::to_string(operation.output.first);
+      case log_verb::kRead:
+        return who + "read a log of " + std::to_string(operation.output.first) + " values";
       default: return who + "read the first " + std::to_string(operation.output.first) + " values";
     }
   }

@@ -63,7 +63,7 @@ void PartModel::make_log(const ObjectHistory& history, std::span<const Operation
   for (const Operation& operation : operations) {
     if (operation.open()) continue;
     if (operation.verb == model::log_verb::kAppend) learn(operation.output.first, operation.input.first);
-    if (operation.verb != model::log_verb::kPrefix) continue;
+    if (operation.verb != model::log_verb::kPrefix && operation.verb != model::log_verb::kRead) continue;
     const std::vector<std::uint64_t>& seen = history.seen(operation);
     for (std::size_t id = 0; id < seen.size(); ++id) learn(id, seen[id]);
   }
