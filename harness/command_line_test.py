@@ -1013,6 +1013,14 @@ class Files(Contract):
         self.refused(USAGE, ["--fork needs --at"], "replay", trace, "--fork", 3)
         self.refused(USAGE, ["one of"], "replay", trace, "--step", "--until", "1s")
         self.refused(USAGE, ["one trace"], "replay", trace, other, "--step")
+        self.refused(USAGE, ["leave out --json"], "replay", trace, "--until", "1s", "--json")
+
+    def test_one_seed_is_run_as_its_campaign_runs_it(self):
+        """What a campaign found in a second run would not show again; flags of campaigns could be ignored."""
+        for seed, twice in ((20, 1), (21, 0)):
+            self.assertEqual(json.loads(self.succeeds("sim", "--seed", seed, "--json"))["repeated"], twice)
+        self.refused(USAGE, ["--file is for campaigns"], "sim", "--seed", 1, "--file", self.directory / "one.campaign")
+        self.refused(USAGE, ["--nodes must be from 1 to 7"], "sim", "--seed", 1, "--nodes", 0)
 
     def test_disk_verify_and_dump(self):
         """A directory that is damaged must not pass for whole, nor one that holds no node's data."""
@@ -1276,6 +1284,25 @@ class Histories(Contract):
         self.assertEqual(shown["strongest"], ["strong-snapshot-isolation"])
         text = self.check(0, "--model", "list-append", "--isolation", "snapshot-isolation", path)
         self.assertIn("ok: snapshot-isolation\nG2-item: T0 before T1: T0 read key :y", text)
+
+    def test_a_model_that_the_search_refutes_is_not_named_as_satisfied(self):
+        """No cycle shows this fractured read of registers: the report could contradict the verdict."""
+        done = [(0, "[:w :x 1] [:w :y 1]"), (1, "[:w :x 2] [:w :y 2]"), (2, "[:r :x 1] [:r :y 2]")]
+        path = self.write("history.edn", [f"{{:process {process} :type :{type_} :f :txn :value [{value}]}}"
+                                          for type_ in ("invoke", "ok") for process, value in done])
+        for status, isolation in ((FINDING, "strict-serializable"), (0, "read-committed")):
+            shown = json.loads(self.check(status, "--model", "rw-register", "--isolation", isolation, "--json", path))
+            self.assertEqual(shown["weakest_violated"], ["serializable"])
+            self.assertFalse([name for name in shown["strongest"] if "serializable" in name])
+
+    def test_what_was_not_understood_does_not_pass(self):
+        """With every line skipped, nothing is left that could be illegal."""
+        jsonl, _, _, log = (path.read_text() for path in self.formats(self.STALE))
+        for text in ("", "hello world", log.replace("\t", " ")):
+            self.refused(USAGE, ["has no event of a client"], "check", "--model", "register", self.write("none", [text]))
+        named = self.write("named.jsonl", [jsonl.replace('"process": 2', '"process": "c2"')])
+        self.refused(USAGE, ["named.jsonl:5: ", "must be a number"], "check", "--model", "register", named)
+        self.assertIn("illegal", self.check(FINDING, "--model", "register", "-", input=("\ufeff" + jsonl).encode()))
 
     def test_an_unknown_verdict_has_its_own_word(self):
         """Nobody may take a check that gave up for one that passed."""

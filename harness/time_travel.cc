@@ -450,12 +450,14 @@ std::vector<Moment> between(std::uint64_t first, std::uint64_t last, std::uint32
   return moments;
 }
 
+// 0: it rises nowhere.
 std::size_t largest_rise(const std::vector<Futures>& curve) {
-  std::size_t best = 1;
+  std::size_t best = 0;
   const auto rise = [&curve](std::size_t i) {
-    return static_cast<std::int64_t>(curve[i].alike) - static_cast<std::int64_t>(curve[i - 1].alike);
+    return i == 0 ? 0
+                  : static_cast<std::int64_t>(curve[i].alike) - static_cast<std::int64_t>(curve[i - 1].alike);
   };
-  for (std::size_t i = 2; i < curve.size(); ++i) {
+  for (std::size_t i = 1; i < curve.size(); ++i) {
     if (rise(i) > rise(best)) best = i;
   }
   return best;
@@ -480,8 +482,9 @@ Culprit find_culprit(const Past& past, const CulpritOptions& options) {
     return Forker(past, options.futures, options.jobs).at(moments, options.progress);
   };
   culprit.curve = look(between(0, past.events, options.points));
-  for (std::uint32_t round = 0; round < options.rounds && culprit.curve.size() > 1; ++round) {
+  for (std::uint32_t round = 0; round < options.rounds; ++round) {
     const std::size_t jump = largest_rise(culprit.curve);
+    if (jump == 0) break;
     const std::uint64_t low = culprit.curve[jump - 1].events;
     const std::uint64_t high = culprit.curve[jump].events;
     if (high - low <= 1) break;
@@ -494,7 +497,7 @@ Culprit find_culprit(const Past& past, const CulpritOptions& options) {
     culprit.curve.insert(culprit.curve.begin() + static_cast<std::ptrdiff_t>(jump),
                          std::make_move_iterator(found.begin()), std::make_move_iterator(found.end()));
   }
-  if (culprit.curve.size() > 1) culprit.jump = largest_rise(culprit.curve);
+  culprit.jump = largest_rise(culprit.curve);
   return culprit;
 }
 

@@ -57,7 +57,7 @@ struct CulpritOptions {
 };
 struct Culprit {
   std::vector<Futures> curve;  // by events: how likely the failure is after each of them
-  std::size_t jump = 0;        // the largest rise is from curve[jump - 1] to curve[jump]
+  std::size_t jump = 0;        // the largest rise is from curve[jump - 1] to curve[jump]; 0: there is none
 };
 // Looks closer and closer at where the share of futures that fail like the past's rises most, until that is between two
 // neighbouring events or the rounds are over. Requires a past that fails.

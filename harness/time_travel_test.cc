@@ -187,7 +187,7 @@ TEST(Futures, AreManyAndRepeatable) {
   few.rounds = 3;
   few.jobs = 2;
   const Culprit culprit = find_culprit(past, few);
-  ASSERT_GT(culprit.curve.size(), 1u);
+  ASSERT_GT(culprit.jump, 0u);
   EXPECT_EQ(culprit.curve.back().alike, few.futures);
   for (std::size_t i = 1; i < culprit.curve.size(); ++i) {
     EXPECT_LT(culprit.curve[i - 1].events, culprit.curve[i].events);
@@ -196,6 +196,10 @@ TEST(Futures, AreManyAndRepeatable) {
     };
     EXPECT_LE(rise(i), rise(culprit.jump));
   }
+  // Where the curve is flat, no event may be blamed.
+  Past other = past;
+  other.signature = "what no future does";
+  EXPECT_EQ(find_culprit(other, few).jump, 0u);
 }
 
 }  // namespace

@@ -1,10 +1,14 @@
 #include "harness/campaign/campaign.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <deque>
 #include <filesystem>
+#include <set>
+#include <tuple>
 
 #include "harness/campaign/workers.h"
 
@@ -12,9 +16,6 @@ namespace reel::harness {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-
-// One of so many seeds is run twice (those that it divides).
-constexpr std::uint64_t kRepeatOneIn = 20;
 
 std::atomic<int> interrupted{0};
 
@@ -87,12 +88,11 @@ class Campaign {
       // As many runs as the range has seeds, whatever they are of.
       if (runs_left_ == 0) return std::nullopt;
       --runs_left_;
-      if (const auto again = novelty_.next())
-        return Job{again->first, again->second, again->second % kRepeatOneIn == 0};
+      if (const auto again = novelty_.next()) return job_for(again->first, again->second);
     }
     while (!exhausted_ && (!options_.seeds.takes(next_) || report_.has(next_))) advance();
     if (exhausted_) return std::nullopt;
-    Job job{next_, 0, next_ % kRepeatOneIn == 0};
+    Job job = job_for(next_, 0);
     advance();
     return job;
   }
@@ -158,7 +158,24 @@ class Campaign {
   CampaignReport report_;
 };
 
+void name_missing_shards(const std::vector<SeedRange>& ranges, std::vector<std::string>& gaps) {
+  std::map<std::tuple<std::uint64_t, std::uint64_t, std::uint32_t>, std::set<std::uint32_t>> given;
+  for (const SeedRange& range : ranges) given[{range.first, range.last, range.shards}].insert(range.shard);
+  for (const auto& [range, shards] : given) {
+    const std::uint32_t all = std::get<2>(range);
+    if (shards.size() == all) continue;
+    std::uint32_t first = 1;
+    while (shards.contains(first)) ++first;
+    gaps.push_back(fmt::format("{} of {} shards are there, and not {}/{}", shards.size(), all, first, all));
+  }
+}
+
 }  // namespace
+
+Job job_for(std::uint64_t seed, std::uint64_t respin) {
+  constexpr std::uint64_t kRepeatOneIn = 20;
+  return {seed, respin, (respin != 0 ? respin : seed) % kRepeatOneIn == 0};
+}
 
 void interrupt_campaign() { ++interrupted; }
 
@@ -167,8 +184,10 @@ std::expected<CampaignReport, std::string> run_campaign(
   return Campaign(options, progress).run();
 }
 
-std::expected<CampaignContent, std::string> merge_campaigns(const std::vector<std::string>& files) {
+std::expected<MergedCampaigns, std::string> merge_campaigns(const std::vector<std::string>& files) {
   std::optional<CampaignContent> merged;
+  std::vector<std::string> gaps;
+  std::vector<SeedRange> ranges;
   for (const std::string& path : files) {
     // Read one by one into the same report: a seed that two of them ran must have been the same run.
     auto content = read_campaign(path, merged ? std::move(merged->report) : CampaignReport());
@@ -176,10 +195,14 @@ std::expected<CampaignContent, std::string> merge_campaigns(const std::vector<st
     if (merged && content->head.simulation.to_map() != merged->head.simulation.to_map()) {
       return std::unexpected("'" + path + "' is a campaign of other options than '" + files.front() + "'");
     }
+    const SeedRange& seeds = ranges.emplace_back(content->head.seeds);
+    if (seeds.last != kNoLastSeed && content->runs < seeds.count())
+      gaps.push_back(fmt::format("'{}' has {} of its {} seeds", path, content->runs, seeds.count()));
     merged = *std::move(content);
   }
   if (!merged) return std::unexpected("there is nothing to merge");
-  return *std::move(merged);
+  name_missing_shards(ranges, gaps);
+  return MergedCampaigns{std::move(merged->report), std::move(gaps)};
 }
 
 }  // namespace reel::harness

@@ -8,6 +8,7 @@
 #include <expected>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "harness/campaign/campaign_file.h"
 #include "harness/campaign/campaign_report.h"
@@ -35,8 +36,16 @@ struct CampaignOptions {
 [[nodiscard]] std::expected<CampaignReport, std::string> run_campaign(
     const CampaignOptions& options, const std::function<void(const CampaignReport&)>& progress);
 
+// How a campaign runs this seed: one in twenty twice.
+[[nodiscard]] Job job_for(std::uint64_t seed, std::uint64_t respin);
+
+struct MergedCampaigns {
+  CampaignReport report;
+  std::vector<std::string>
+      gaps;  // sentences: shards that are not among them, files that lack seeds of theirs
+};
 // Several campaigns of the same options as one. The error is a sentence.
-[[nodiscard]] std::expected<CampaignContent, std::string> merge_campaigns(
+[[nodiscard]] std::expected<MergedCampaigns, std::string> merge_campaigns(
     const std::vector<std::string>& files);
 
 // Makes a running campaign stop after the seeds that are under way; the second time at once, without them. Async-signal-safe.

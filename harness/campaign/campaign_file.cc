@@ -91,6 +91,7 @@ std::expected<CampaignContent, std::string> read_campaign(const std::string& pat
     const auto record = reader.read(line);
     if (!record) return wrong(number, record.error());
     content.report.add(*record);
+    ++content.runs;
     content.whole_bytes += line.size() + 1;
   }
   content.names = reader.names();

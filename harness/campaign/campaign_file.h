@@ -17,6 +17,7 @@
 namespace reel::harness {
 
 inline constexpr std::uint32_t kShardsMax = 65536;
+inline constexpr std::uint64_t kNoLastSeed = UINT64_MAX - 1;  // of a campaign that ends by time
 
 // Seeds A..B, of which shard I of N takes every Nth.
 struct SeedRange {
@@ -26,6 +27,9 @@ struct SeedRange {
   std::uint32_t shards = 1;
 
   bool takes(std::uint64_t seed) const { return (seed - first) % shards == shard - 1; }
+  std::uint64_t count() const {
+    return last - first < shard - 1 ? 0 : (last - first - (shard - 1)) / shards + 1;
+  }
   bool operator==(const SeedRange&) const = default;
 };
 
@@ -38,6 +42,7 @@ struct CampaignContent {
   CampaignHead head;
   CampaignReport report;
   std::vector<std::string> names;  // of marks, as the file numbers them
+  std::uint64_t runs = 0;          // in this file
   std::uint64_t whole_bytes = 0;   // up to the last whole line
 };
 // Adds its runs to those of `so_far`. The error is a sentence that names the line.

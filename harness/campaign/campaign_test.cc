@@ -267,6 +267,14 @@ TEST_F(CampaignFiles, ShardsMergeIntoTheWhole) {
   expect_alike(whole, merged->report);
   EXPECT_TRUE(whole.wall_seconds.has_value());
   EXPECT_FALSE(merged->report.wall_seconds.has_value()) << "nobody ran them together";
+  EXPECT_TRUE(merged->gaps.empty());
+  EXPECT_EQ(merge_campaigns({files[0], files[2]}).value().gaps,
+            std::vector<std::string>{"2 of 3 shards are there, and not 2/3"});
+  const std::string cut = file("cut");
+  std::filesystem::copy_file(files[0], cut);
+  std::filesystem::resize_file(cut, std::filesystem::file_size(cut) - 1);
+  EXPECT_EQ(merge_campaigns({cut, files[1], files[2]}).value().gaps,
+            std::vector<std::string>{"'" + cut + "' has 10 of its 11 seeds"});
   files.push_back(files.front());  // the same once more changes nothing
   merged = merge_campaigns(files);
   ASSERT_TRUE(merged.has_value()) << merged.error();

@@ -336,7 +336,7 @@ Exit SimBench::run() const {
   check_bounds("--seconds", seconds, 0.1, 86'400);
   CampaignOptions options;
   options.simulation = flags.options();
-  options.seeds.last = UINT64_MAX - 1;
+  options.seeds.last = kNoLastSeed;
   options.jobs = 0;  // in this process, whose processor time is measured
   options.minutes = seconds / 60;
   if (!seeds.empty()) {
@@ -363,8 +363,8 @@ Exit SimBench::run() const {
   if (json) {
     Json out;
     out["what"] = "sim";
-    out["nodes"] = flags.nodes == 0 ? Json() : Json(flags.nodes);  // drawn by each seed
-    out["size"] = nullptr;                                         // likewise
+    out["nodes"] = flags.nodes ? Json(*flags.nodes) : Json();  // drawn by each seed
+    out["size"] = nullptr;                                     // likewise
     out["outstanding"] = nullptr;
     out["seconds"] = rounded(wall);
     out["cpu_us_per_txn"] = rounded(cpu * 1e6 / std::max(1.0, static_cast<double>(report.commits)));

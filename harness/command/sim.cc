@@ -6,6 +6,7 @@
 #include <fstream>
 #include <memory>
 #include <set>
+#include <utility>
 
 #include "harness/campaign/campaign.h"
 #include "harness/command/command.h"
@@ -34,6 +35,7 @@ struct SimCommand {
   std::vector<std::string> marks;
   std::size_t last_events = 0;
   std::string traces;
+  std::string of_campaigns;  // a flag that was given, and means nothing to a single run
 
   Exit run() const;
   Exit run_one(const SimulationOptions& options) const;
@@ -156,7 +158,7 @@ CampaignOptions SimCommand::campaign() const {
     misuse("--file begins a campaign and --resume goes on with one: give one of them");
   if (!seeds.empty()) parse_seeds(seeds, options.seeds.first, options.seeds.last);
   if (minutes < 0) misuse("--minutes must not be negative");
-  if (minutes > 0 && seeds.empty()) options.seeds.last = UINT64_MAX - 1;
+  if (minutes > 0 && seeds.empty()) options.seeds.last = kNoLastSeed;
   parse_shard(shard, options.seeds);
   options.strategy = which.known_strategy();
   if (options.strategy == Strategy::novelty &&
@@ -183,14 +185,16 @@ CampaignOptions SimCommand::campaign() const {
 
 Exit SimCommand::run_one(const SimulationOptions& options) const {
   RunReport run;
-  if (!trace.empty()) {
-    auto recorded = record_run(options, trace, {marks, last_events});
+  bool is_first = true;
+  const Play play = [&](const SimulationOptions& one) {
+    if (!std::exchange(is_first, false)) return simulate(one);
+    if (trace.empty()) return run = simulate(one);
+    auto recorded = record_run(one, trace, {marks, last_events});
     if (!recorded) refuse(recorded.error());
-    run = std::move(*recorded);
-  } else {
-    run = Simulation(options).run();
-  }
-  RunRecord record = record_of(run);
+    return run = std::move(*recorded);
+  };
+  // As a campaign does, or what that found by a second run would not show again.
+  RunRecord record = do_job(options, play, job_for(options.seed, options.cuts.respin));
   if (record.failure) record.failure->trace = trace;
   CampaignReport report;
   report.simulation = options;
@@ -205,6 +209,7 @@ Exit SimCommand::run_one(const SimulationOptions& options) const {
 Exit SimCommand::run() const {
   if (!which.seed.empty()) {
     if (!seeds.empty()) misuse("give --seed or --seeds, not both");
+    if (!of_campaigns.empty()) misuse(of_campaigns + " is for campaigns: give --seeds, which may be one");
     if (trace.empty() && (!marks.empty() || last_events != 0))
       misuse("--mark and --last shape a recording: give --trace");
     return run_one(which.of_seed(flags.options()));
@@ -229,6 +234,7 @@ Exit SimCommand::run() const {
 Exit MergeCommand::run() const {
   const auto merged = merge_campaigns(files);
   if (!merged) refuse(merged.error());
+  for (const std::string& gap : merged->gaps) fmt::print(stderr, "not the whole campaign: {}\n", gap);
   return tell(merged->report, {json, matrix, junit});
 }
 
@@ -276,7 +282,10 @@ void add_sim(CLI::App& app, Run& run) {
                   "also print which fault struck in which phase and role of a replica");
   merge->add_option("--junit", merging->junit, "write a report of JUnit's XML into this file");
   command->require_subcommand(0, 1);
-  command->callback([state, merging, merge, &run] {
+  command->callback([state, merging, command, merge, &run] {
+    for (const char* flag : {"--minutes", "--shard", "--cpu-seconds", "--file", "--resume", "--traces"}) {
+      if (command->count(flag) > 0) state->of_campaigns = flag;
+    }
     run = [state, merging, is_merge = merge->parsed()] { return is_merge ? merging->run() : state->run(); };
   });
 }

@@ -55,8 +55,8 @@ SimulationOptions SimulationFlags::options() const {
     options.wire = wire_by_name(wire);
     if (!options.wire) misuse("unknown wire '" + wire + "': use values, encoded or rpc");
   }
-  if (nodes > 7) misuse("--nodes must be from 1 to 7");
-  if (nodes != 0) options.nodes = nodes;
+  if (nodes && (*nodes < 1 || *nodes > 7)) misuse("--nodes must be from 1 to 7");
+  options.nodes = nodes;
   if (scale < 1 || scale > 1000) misuse("--scale must be from 1 to 1000");
   options.scale = scale;
   return options;

@@ -16,7 +16,7 @@ struct SimulationFlags {
   std::string setting = "normal";
   std::string faults;
   std::string wire;
-  std::uint32_t nodes = 0;
+  std::optional<std::uint32_t> nodes;
   std::uint32_t scale = 1;
 
   void add_to(CLI::App& command);

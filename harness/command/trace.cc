@@ -207,11 +207,22 @@ Exit ReplayCommand::show_culprit(const sim::Trace& trace) const {
   }
   fmt::print("    event          time  futures that fail as the trace does\n");
   for (const Futures& point : found.curve) print_futures(point);
-  if (found.jump == 0) return Exit::ok;
+  if (found.jump == 0) {
+    fmt::print("no event is the culprit: the failure is as likely from the start as it ever gets\n");
+    return Exit::ok;
+  }
   const Futures& before = found.curve[found.jump - 1];
   fmt::print("culprit: between events {} and {} it rises from {} to {} of {}\n{}\n", before.events,
              after.events, before.alike, after.alike, after.count, after.last);
   return Exit::ok;
+}
+
+// Or whoever travels in it is shown a run that never was recorded.
+void demand_the_same_run(const std::string& path, const sim::Trace& trace) {
+  if (ends_its_process(trace)) return;
+  const auto replayed = replay(trace);
+  if (!replayed) refuse(path + ": " + replayed.error());
+  if (replayed->divergence) refuse(path + " is another run in this build: " + replayed->divergence->text);
 }
 
 Exit ReplayCommand::travel() const {
@@ -221,11 +232,13 @@ Exit ReplayCommand::travel() const {
   if (futures != 0 && at.empty() && !culprit)
     misuse("--fork needs --at: a time such as 12.3s, or a number of events");
   if (futures > kFuturesMax) misuse("--fork is at most 10000");
+  if (json && (steps || !until.empty())) misuse("--until and --step show text for people: leave out --json");
   const sim::Trace trace = trace_at(paths.front());
   if (is_exploration(trace)) refuse(paths.front() + kNoWorld);
+  if (!until.empty()) return show_state(trace);
+  demand_the_same_run(paths.front(), trace);
   if (culprit) return show_culprit(trace);
   if (!at.empty()) return show_futures(trace);
-  if (!until.empty()) return show_state(trace);
   const auto stepped = step_through(trace, STDIN_FILENO);
   if (!stepped) refuse(paths.front() + ": " + stepped.error());
   return Exit::ok;
