@@ -526,9 +526,17 @@ bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
 
 // Has it damage in its segments that somebody in the core could mend?
 bool Simulation::history_may_heal(NodeId node, GroupId group) const {
-  for (const segments::Damage& damage : driver(node)->node().archive()->damages(group)) {
+  const std::vector<segments::Damage> damages = driver(node)->node().archive()->damages(group);
+  for (const segments::Damage& damage : damages) {
     if (damage.file.kind != segments::FileKind::segment) continue;
-    if (damage.first == Index()) return true;  // nothing that others would have to bring
+    if (damage.first == Index()) {
+      // Of a seal or the index. A file is made anew as a whole: this heals by itself, or together with the content that is damaged.
+      const auto is_of_content = [&](const segments::Damage& other) {
+        return other.file == damage.file && other.first != Index();
+      };
+      if (std::ranges::none_of(damages, is_of_content)) return true;
+      continue;
+    }
     const bool held = damage.last != Index() && std::any_of(core_.begin(), core_.end(), [&](NodeId other) {
                         const node::Driver* replica = other == node ? nullptr : driver(other);
                         if (replica == nullptr || replica->node().archive() == nullptr) return false;

@@ -3,7 +3,7 @@
 //
 // The old file stays and serves until the new one is whole and durable (Archive::replace), so neither a crash nor other nodes
 // with damage of their own can make it worse. Nothing of what comes is believed: blocks and payloads must hold their checksums,
-// follow each other, and lead to where the next segment begins.
+// follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
 // Memory: one answer, and what WriterOptions allows to wait for the disk. Cost of a step: one block.
 #pragma once
