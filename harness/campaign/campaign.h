@@ -41,8 +41,8 @@ struct CampaignOptions {
 
 struct MergedCampaigns {
   CampaignReport report;
-  std::vector<std::string>
-      gaps;  // sentences: shards that are not among them, files that lack seeds of theirs
+  // Sentences: shards that are not among them, files that lack seeds of theirs.
+  std::vector<std::string> gaps;
 };
 // Several campaigns of the same options as one. The error is a sentence.
 [[nodiscard]] std::expected<MergedCampaigns, std::string> merge_campaigns(

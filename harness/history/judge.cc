@@ -264,8 +264,8 @@ void search_order(const TransactionHistory& history, model::Level level,
   judgement.why_unknown = "the search found an order that its own replay refuses: " + *complaint;
 }
 
-// Registers: a serializable model must not be named as satisfied where the search knows better. From the strongest on, as long as
-// they fail; `wanted` has had its search.
+// Registers: a serializable model must not be named as satisfied where the search knows better. From the strongest on, until one
+// has an order; `wanted` has had its search.
 void refute_models(const TransactionHistory& history, model::Isolation wanted, std::uint64_t steps_max,
                    TransactionJudgement& judgement) {
   using enum model::Isolation;
@@ -274,8 +274,8 @@ void refute_models(const TransactionHistory& history, model::Isolation wanted, s
     const Verdict verdict =
         each == wanted ? judgement.verdict
                        : model::find_serial_order(history.transactions(), *level_of(each), steps_max).verdict;
-    if (verdict != Verdict::illegal) return;
-    judgement.report.refuted = each;
+    if (verdict == Verdict::ok) return;
+    if (verdict == Verdict::illegal) judgement.report.refuted = each;
   }
 }
 
