@@ -316,7 +316,7 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
   if (note.role != Role::leader || led) return std::nullopt;
   ++counters_.elections;
   Group& group = group_of(note.group);
-  if ((finding = check_elected(group, slot, note.term))) return finding;
+  if (Finding wrong = check_elected(group, slot, note.term)) return wrong;
   return check_complete(group, slot, note.term);
 }
 
@@ -393,7 +393,7 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
   }
   const KnownEntry* known = find(group, identity.id());
   if (known == nullptr) {
-    if ((finding = check_created(group, slot, identity))) return finding;
+    if (Finding wrong = check_created(group, slot, identity)) return wrong;
     remember(group, identity, previous);
   } else if (known->identity != identity || known->previous != previous) {
     return violation("log-matching", "node ", nodes_[slot], " appends entry ", identity.index, " of term ",
@@ -442,8 +442,9 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
                      replica->log[agreed.value], ", but the one committed there is of term ",
                      group.committed[agreed.value]);
   }
-  if (note.index > group.last_committed() && (finding = raise_commit(group, slot, note.index)))
-    return finding;
+  if (note.index > group.last_committed()) {
+    if (Finding wrong = raise_commit(group, slot, note.index)) return wrong;
+  }
   replica->commit = note.index;
   return std::nullopt;
 }
@@ -554,7 +555,7 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
   Finding finding;
   Replica* replica = living(slot, life, note.group, finding);
   if (replica == nullptr) return finding;
-  if ((finding = check_covered(group_of(note.group), slot, note.base))) return finding;
+  if (Finding wrong = check_covered(group_of(note.group), slot, note.base)) return wrong;
   if (note.base.index > replica->applied || note.base.index > replica->durable) {
     return violation("snapshot", "node ", nodes_[slot], " forgets its log up to ", note.base.index,
                      ", but has applied ", replica->applied, " and durable ", replica->durable);
@@ -569,7 +570,7 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
   if (replica == nullptr) return finding;
   Group& group = group_of(note.group);
   const Index index = note.last.index;
-  if ((finding = check_covered(group, slot, note.last))) return finding;
+  if (Finding wrong = check_covered(group, slot, note.last)) return wrong;
   if (index.value == 0 || index.value >= group.applied.size())
     return violation("snapshot", "node ", nodes_[slot], " restores the state after entry ", index,
                      ", which nobody has applied");
@@ -580,7 +581,7 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
     return violation("apply-order", "node ", nodes_[slot], " restores the state after entry ", index,
                      " and has applied ", replica->applied);
   if (!replica->holds(index, note.last.term)) {
-    if ((finding = restore_log(group, slot, note.last))) return finding;
+    if (Finding wrong = restore_log(group, slot, note.last)) return wrong;
     replica->first = index + std::uint64_t{1};
     replica->durable = index;
   }

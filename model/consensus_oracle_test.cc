@@ -74,14 +74,14 @@ class Cluster {
   void set_life(NodeId node, std::uint64_t life) { lives_[node.value] = Incarnation(life); }
 
   // `leader` is elected with the votes of `voters`, itself among them.
-  std::string elect(NodeId leader, std::uint64_t term, std::vector<NodeId> voters) {
+  std::string elect(NodeId leader, std::uint64_t term, const std::vector<NodeId>& voters) {
     for (const NodeId voter : voters) {
       if (const std::string broken = state(voter, term, leader); !broken.empty()) return broken;
     }
     return role(leader, Role::leader, term);
   }
   // Every one of `nodes` appends the entry and makes it durable.
-  std::string replicate(std::vector<NodeId> nodes, EntryIdentity identity) {
+  std::string replicate(const std::vector<NodeId>& nodes, EntryIdentity identity) {
     for (const NodeId node : nodes) {
       if (const std::string broken = append(node, identity); !broken.empty()) return broken;
       if (const std::string broken = durable(node, identity.index.value); !broken.empty()) return broken;

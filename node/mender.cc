@@ -76,7 +76,8 @@ Mender::Mender(const journal::Stamp& stamp, GroupId group, const CompactorOption
 void Mender::begin(const Position& at, DiskQueue& out) {
   REEL_ASSERT(!file_ && at.entry.index + 1 == what_.first);
   const std::uint64_t raw_bytes = std::max(what_.bound.raw_bytes, options_.segment_bytes) + kSlackBytes;
-  const std::uint64_t blocks = 2 * (raw_bytes / options_.writer.block_bytes) + 2 + 2 * what_.bound.blocks;
+  const std::uint64_t blocks =
+      2 * (raw_bytes / options_.writer.block_bytes) + 2 + 2 * std::uint64_t{what_.bound.blocks};
   const segments::Bound bound{
       static_cast<std::uint32_t>(std::min<std::uint64_t>(blocks, segments::kBlocksMax)), raw_bytes};
   file_.emplace(stamp_, group_, at, bound, options_.writer, true);
