@@ -1290,10 +1290,19 @@ class Histories(Contract):
         done = [(0, "[:w :x 1] [:w :y 1]"), (1, "[:w :x 2] [:w :y 2]"), (2, "[:r :x 1] [:r :y 2]")]
         path = self.write("history.edn", [f"{{:process {process} :type :{type_} :f :txn :value [{value}]}}"
                                           for type_ in ("invoke", "ok") for process, value in done])
-        for status, isolation in ((FINDING, "strict-serializable"), (0, "read-committed")):
+        for status, isolation in ((0, "read-committed"), (FINDING, "strict-serializable"), (FINDING, "snapshot-isolation")):
             shown = json.loads(self.check(status, "--model", "rw-register", "--isolation", isolation, "--json", path))
-            self.assertEqual(shown["weakest_violated"], ["serializable"])
-            self.assertFalse([name for name in shown["strongest"] if "serializable" in name])
+            self.assertEqual(shown["weakest_violated"], ["snapshot-isolation"])
+            self.assertFalse([name for name in shown["strongest"] if "serializable" in name or "snapshot" in name])
+        self.assertEqual(shown["reason"], "no order explains what was read and written by T0, T1, T2")
+
+    def test_snapshots_have_their_witness(self):
+        """Write skew has no serial order: that it passes could rest on nothing."""
+        done = [(0, "[:r :x nil] [:w :y 1]"), (1, "[:r :y nil] [:w :x 1]")]
+        path = self.write("history.edn", [f"{{:process {process} :type :{type_} :f :txn :value [{value}]}}"
+                                          for type_ in ("invoke", "ok") for process, value in done])
+        shown = json.loads(self.check(0, "--model", "rw-register", "--isolation", "snapshot-isolation", "--json", path))
+        self.assertEqual((shown["witness"], shown["strongest"]), ([0, 1, 0, 1], ["strong-snapshot-isolation"]))
 
     def test_what_was_not_understood_does_not_pass(self):
         """With every line skipped, nothing is left that could be illegal."""

@@ -63,5 +63,9 @@ inline constexpr std::size_t kIsolations = 11;
 [[nodiscard]] const char* name_of(Isolation model);
 // Everything that the model forbids, what weaker models forbid included: a model is weaker if it forbids a part.
 [[nodiscard]] Anomalies forbidden_by(Isolation model);
+// Whatever satisfies the one satisfies the other. Each model implies itself.
+[[nodiscard]] inline bool implies(Isolation stronger, Isolation weaker) {
+  return (forbidden_by(weaker) & ~forbidden_by(stronger)) == 0;
+}
 
 }  // namespace reel::model

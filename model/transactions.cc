@@ -30,9 +30,7 @@ std::vector<Isolation> extremes(const std::vector<Isolation>& of, bool weakest) 
   for (const Isolation model : of) {
     bool beaten = false;
     for (const Isolation other : of) {
-      const Anomalies weaker = forbidden_by(weakest ? other : model);
-      const Anomalies stronger = forbidden_by(weakest ? model : other);
-      beaten = beaten || (other != model && (weaker & ~stronger) == 0);
+      beaten = beaten || (other != model && (weakest ? implies(model, other) : implies(other, model)));
     }
     if (!beaten) result.push_back(model);
   }
@@ -49,6 +47,12 @@ std::vector<Isolation> models(const Wanted& wanted) {
 }
 
 }  // namespace
+
+bool TransactionReport::violates(Isolation model) const {
+  return (found & forbidden_by(model)) != 0 ||
+         std::any_of(refuted.begin(), refuted.end(),
+                     [model](Isolation each) { return implies(model, each); });
+}
 
 std::vector<Isolation> TransactionReport::strongest() const {
   return extremes(models([this](Isolation model) { return satisfies(model); }), false);
@@ -126,6 +130,50 @@ std::optional<std::string> check_serial_order(std::span<const ClientTransaction>
   for (std::size_t each = 0; each < history.size(); ++each) {
     if (history[each].fate == Fate::committed && !placed[each])
       return "T" + std::to_string(each) + " is missing";
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> check_snapshot_order(std::span<const ClientTransaction> history,
+                                                std::span<const std::uint32_t> order, Level kept) {
+  using Values = std::map<std::uint64_t, std::vector<std::uint64_t>>;  // by key
+  Values state;
+  std::map<std::uint32_t, Values> running;              // what each will leave
+  std::map<std::uint64_t, std::uint32_t> last_writers;  // by key: who began last
+  std::vector<bool> ended(history.size());
+  std::map<std::uint64_t, std::uint64_t> latest_calls;  // by process, or of all
+  for (const std::uint32_t each : order) {
+    const std::string name = "T" + std::to_string(each);
+    if (each >= history.size() || ended[each]) return name + " is not in the history, or thrice in the order";
+    const ClientTransaction& transaction = history[each];
+    if (transaction.fate == Fate::aborted) return name + " was aborted";
+    std::uint64_t& latest_call = latest_calls[kept == Level::process ? transaction.process : 0];
+    if (const auto left = running.extract(each)) {
+      if (kept != Level::plain && transaction.fate == Fate::committed && transaction.returned < latest_call) {
+        return name + " returned before another was called that began before it ended";
+      }
+      for (const auto& [key, value] : left.mapped()) state[key] = value;
+      ended[each] = true;
+      continue;
+    }
+    latest_call = std::max(latest_call, transaction.call);
+    Values& own = running[each];
+    for (const Access& access : transaction.accesses) {
+      if (access.verb == Access::Verb::write) {
+        const std::uint32_t other =
+            std::exchange(last_writers.try_emplace(access.key, each).first->second, each);
+        if (other != each && !ended[other])
+          return name + " overlaps another writer of key " + std::to_string(access.key);
+        own[access.key] = {access.value};
+      } else if (access.known &&
+                 !std::ranges::equal((own.contains(access.key) ? own : state)[access.key], access.seen)) {
+        return name + " saw something else in key " + std::to_string(access.key);
+      }
+    }
+  }
+  for (std::uint32_t each = 0; each < history.size(); ++each) {
+    if ((history[each].fate == Fate::committed || running.contains(each)) && !ended[each])
+      return "T" + std::to_string(each) + " is missing, or its end";
   }
   return std::nullopt;
 }

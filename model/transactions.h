@@ -7,7 +7,7 @@
 // - Lists: the verdict on the serializable models is exact. Each version that anybody read has its place; what nobody read
 //   stands behind, in an order that any topological order of the graph completes. So no cycle means that such an order of the
 //   transactions explains everything that was seen.
-// - Registers: sound only; serial_search.h is exact for the serializable models. Versions are ordered by what a transaction read
+// - Registers: sound only; order_search.h is exact for serializability and snapshot isolation. Versions are ordered by what a transaction read
 //   before it wrote, by the initial version, and, at the level of a process or of real time, by who touched the key before
 //   whom. What no such evidence orders stays open, and so may an anomaly.
 // - An unknown outcome: the transaction counts if somebody who counts read a write of it, and then all of it does, reads
@@ -96,13 +96,10 @@ struct TransactionReport {
   std::uint64_t counted = 0;       // transactions that happened
   std::uint64_t dependencies = 0;  // ww, wr and rw between them
 
-  // For whoever knows more (serial_search.h): the weakest model that is violated although no anomaly shows it.
-  std::optional<Isolation> refuted;
+  // For whoever knows more (order_search.h): models that are violated although no anomaly shows it.
+  std::vector<Isolation> refuted;
 
-  bool violates(Isolation model) const {
-    return (found & forbidden_by(model)) != 0 ||
-           (refuted && (forbidden_by(*refuted) & ~forbidden_by(model)) == 0);
-  }
+  [[nodiscard]] bool violates(Isolation model) const;
   // As far as the method goes (above): nothing speaks against it.
   bool satisfies(Isolation model) const { return !violates(model) && (undecided & forbidden_by(model)) == 0; }
   // The strongest models that are satisfied, and the weakest that are violated: no other of the kind is stronger, or weaker.
@@ -125,5 +122,10 @@ struct TransactionReport {
                                                             std::span<const std::uint32_t> order,
                                                             DataType type = DataType::list,
                                                             Level kept = Level::realtime);
+// Likewise for snapshot isolation of registers. Each transaction stands in the order twice: where it reads, and where its writes take
+// effect. Between the two nobody else's take effect on a key that it writes.
+[[nodiscard]] std::optional<std::string> check_snapshot_order(std::span<const ClientTransaction> history,
+                                                              std::span<const std::uint32_t> order,
+                                                              Level kept);
 
 }  // namespace reel::model

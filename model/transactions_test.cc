@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "io/ports/checksum.h"
-#include "model/serial_search.h"
+#include "model/order_search.h"
 
 namespace reel::model {
 namespace {
@@ -205,19 +205,6 @@ TEST(Transactions, ReadsByTurnsAreNoMoreThanOnce) {
   constexpr std::uint64_t kReads = 20'000;
   for (std::uint64_t i = 0; i < kReads; ++i) h.add(2, 10 + 2 * i, 11 + 2 * i, {h.read(1, {1 + i % 2})});
   EXPECT_LT(check(h, DataType::reg).dependencies, 20 * kReads);
-}
-
-TEST(Transactions, AnOrderThatKeepsTimeIsOneForAll) {
-  // Found for the strictest model, it was searched for in vain for the others: there everybody may be next.
-  History h;
-  for (std::uint64_t i = 0; i < 20'000; ++i) {
-    h.add(i % 7, 2 * i, 2 * i + 1, {h.read(1, i == 0 ? List{} : List{i}), h.write(1, i + 1)});
-  }
-  for (const Level kept : {Level::plain, Level::process, Level::realtime}) {
-    const SerialSearch found = find_serial_order(h.transactions, kept, 1'000'000);
-    EXPECT_EQ(found.verdict, Verdict::ok);
-    EXPECT_EQ(found.order.size(), h.transactions.size());
-  }
 }
 
 TEST(Transactions, FutureRead) {
@@ -726,37 +713,77 @@ TEST(TransactionsBruteForce, RegistersAreNeverWronglyAccused) {
   }
 }
 
-TEST(TransactionsBruteForce, TheSearchForAnOrderOfRegistersIsExact) {
-  // What prunes the search could cut off the only order that there is, or let one through that explains nothing; and a budget
-  // that is spent could be taken for a verdict.
-  Tally tally[3];
-  std::uint64_t beyond = 0, unknown = 0;
-  for (std::uint64_t seed = 0; seed < 40'000 && !HasFailure(); ++seed) {
-    Draw draw(seed ^ 0x4e6);
-    const History history = Generator(draw, DataType::reg, draw_plan(draw, 6)).run();
-    const TransactionReport report = check(history, DataType::reg);
-    for (const Level level : {Level::plain, Level::process, Level::realtime}) {
-      const auto each = static_cast<std::size_t>(level);
-      const bool legal = Judge{history.transactions, DataType::reg, level}.serializable();
-      const SerialSearch found = find_serial_order(history.transactions, level, 1'000'000);
-      EXPECT_EQ(found.verdict, legal ? Verdict::ok : Verdict::illegal)
-          << "seed " << seed << text_of(history, report);
-      if (legal) {
-        const auto wrong = check_serial_order(history.transactions, found.order, DataType::reg, level);
-        EXPECT_EQ(wrong, std::nullopt) << "seed " << seed << ": " << *wrong;
-      }
-      const SerialSearch poor = find_serial_order(history.transactions, level, 6);
-      if (poor.verdict == Verdict::unknown)
-        ++unknown;
-      else
-        EXPECT_EQ(poor.verdict, found.verdict) << "seed " << seed;
-      if (!legal && !report.violates(kSerializable[each])) ++beyond;
-      tally[each].count(legal, found.verdict == Verdict::illegal);
+bool has_order(const std::vector<ClientTransaction>& history, OrderRules rules) {
+  const Judge judge{history, DataType::reg, rules.kept};
+  return rules.snapshots ? judge.snapshot_isolated() : judge.serializable();
+}
+
+std::optional<std::string> replay(const History& history, const std::vector<std::uint32_t>& order,
+                                  OrderRules rules) {
+  return rules.snapshots ? check_snapshot_order(history.transactions, order, rules.kept)
+                         : check_serial_order(history.transactions, order, DataType::reg, rules.kept);
+}
+
+// These alone, all of which happened; nobody knows what they read of the others.
+std::vector<ClientTransaction> only(const History& history, const std::vector<std::uint32_t>& kept) {
+  std::set<std::uint64_t> gone;
+  for (std::uint32_t each = 0; each < history.transactions.size(); ++each) {
+    if (std::ranges::binary_search(kept, each)) continue;
+    for (const Access& access : history.transactions[each].accesses) gone.insert(access.value);
+  }
+  std::vector<ClientTransaction> part;
+  for (const std::uint32_t each : kept) {
+    part.push_back(history.transactions[each]);
+    part.back().fate = Fate::committed;
+    for (Access& access : part.back().accesses) {
+      if (!access.seen.empty() && gone.contains(access.seen[0])) access.known = false;
     }
   }
-  for (const Tally& each : tally) each.expect_both_kinds(40'000);
-  EXPECT_GT(beyond, 100u);  // what no order of versions that can be inferred gives away
-  EXPECT_GT(unknown, 1'000u);
+  return part;
+}
+
+// Gives how many were illegal although no order of versions that can be inferred gives it away.
+std::uint64_t expect_an_exact_search(Isolation model, std::uint64_t histories,
+                                     std::uint64_t transactions_max) {
+  const OrderRules rules = order_rules_of(model).value_or(OrderRules{});
+  Tally tally;
+  std::uint64_t beyond = 0, unknown = 0;
+  for (std::uint64_t seed = 0; seed < histories && !testing::Test::HasFailure(); ++seed) {
+    Draw draw(seed ^ 0x4e6);
+    const History history = Generator(draw, DataType::reg, draw_plan(draw, transactions_max)).run();
+    const TransactionReport report = check(history, DataType::reg);
+    const auto where = [&] {
+      return "seed " + std::to_string(seed) + ", " + name_of(model) + ": " + text_of(history, report);
+    };
+    const bool legal = has_order(history.transactions, rules);
+    const OrderSearch found = find_order(history.transactions, rules, 1'000'000);
+    EXPECT_EQ(found.verdict, legal ? Verdict::ok : Verdict::illegal) << where();
+    if (legal) {
+      EXPECT_EQ(replay(history, found.order, rules), std::nullopt) << where();
+      EXPECT_FALSE(report.violates(model)) << where();
+    } else if (!report.violates(model)) {
+      ++beyond;
+      EXPECT_FALSE(has_order(only(history, found.contradictory), rules)) << where();
+    }
+    const Verdict poor = find_order(history.transactions, rules, 6).verdict;
+    EXPECT_TRUE(poor == Verdict::unknown || poor == found.verdict) << where();
+    unknown += poor == Verdict::unknown ? 1 : 0;
+    tally.count(legal, found.verdict == Verdict::illegal);
+  }
+  tally.expect_both_kinds(histories);
+  EXPECT_GT(unknown * 10, histories);
+  return beyond;
+}
+
+TEST(TransactionsBruteForce, TheSearchForASerialOrderIsExact) {
+  // A choice could be dropped that leads to the only order that there is, an order be given that explains nothing, a transaction be
+  // left out of a contradiction that it is part of; and a budget that is spent could be taken for a verdict.
+  for (const Isolation model : kSerializable) EXPECT_GT(expect_an_exact_search(model, 40'000, 8), 10u);
+}
+
+TEST(TransactionsBruteForce, TheSearchForSnapshotsIsExact) {
+  // The same; and two writers of a key could overlap.
+  for (const Isolation model : kSnapshot) EXPECT_GT(expect_an_exact_search(model, 12'000, 5), 5u);
 }
 
 TEST(TransactionsBruteForce, AssumptionsAccuseOnlyWhoBreaksThem) {
@@ -858,6 +885,41 @@ TEST(Transactions, AWrongOrderIsRefused) {
   h.transactions[2].accesses.clear();
   EXPECT_FALSE(wrong({1, 0, 2}));
   EXPECT_TRUE(wrong({2, 0, 1}));  // real time
+}
+
+TEST(Transactions, WrongSnapshotsAreRefused) {
+  // Nor does this one.
+  History h;
+  h.add(1, 0, 10, {h.read(1, {}), h.write(2, 1), h.read(2, {1})});
+  h.add(2, 0, 20, {h.read(2, {}), h.write(1, 1)});
+  h.add(3, 15, 30, {h.write(2, 2)});
+  h.add(4, 0, 30, {h.write(3, 2)}, Fate::aborted);
+  h.add(1, 25, 30, {});
+  const auto wrong = [&h](std::vector<std::uint32_t> order, Level kept = Level::plain) {
+    return check_snapshot_order(h.transactions, order, kept).has_value();
+  };
+  EXPECT_FALSE(wrong({0, 1, 0, 2, 1, 2, 4, 4}, Level::realtime));
+  EXPECT_TRUE(wrong({0, 0, 1, 1, 2, 2, 4, 4}));        // saw something else
+  EXPECT_TRUE(wrong({0, 1, 2, 0, 1, 2, 4, 4}));        // two writers of a key at once
+  EXPECT_TRUE(wrong({0, 1, 0, 1, 2, 2, 4}));           // does not end
+  EXPECT_TRUE(wrong({0, 1, 0, 1, 2, 2, 4, 4, 4, 4}));  // happens again
+  EXPECT_TRUE(wrong({0, 1, 0, 1, 2, 2, 3, 3, 4, 4}));  // aborted
+  EXPECT_FALSE(wrong({0, 1, 0, 4, 1, 2, 2, 4}, Level::process));
+  EXPECT_TRUE(wrong({0, 1, 0, 4, 1, 2, 2, 4}, Level::realtime));
+  EXPECT_TRUE(wrong({0, 1, 4, 0, 1, 2, 2, 4}, Level::process));
+}
+
+TEST(Transactions, AnOrderOfManyRegistersIsFoundInLinearTime) {
+  // Blind writes that overlap are often guessed wrong: each such guess could cost as much as all that came behind it.
+  Draw draw(3);
+  const Plan plan{
+      .transactions = 20'000, .processes = 20, .keys = 8, .accesses_max = 4, .atomic_percent = 100};
+  const History history = Generator(draw, DataType::reg, plan).run();
+  for (const bool snapshots : {false, true}) {
+    const OrderSearch found = find_order(history.transactions, {snapshots}, 100 * plan.transactions);
+    EXPECT_EQ(found.verdict, Verdict::ok);
+    EXPECT_EQ(replay(history, found.order, {snapshots}), std::nullopt);
+  }
 }
 
 // Each mutation of a legal history must be found, as what it is, however long the history.

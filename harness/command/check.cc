@@ -444,7 +444,7 @@ void add_check(CLI::App& app, Run& run) {
                     "rw-register: who reads and then writes a key did not thereby overwrite what it read");
   command
       ->add_option("--budget", state->budget,
-                   "steps for each object (100 bytes each at most), or edges looked at for cycles")
+                   "steps for each object (100 bytes each at most), for cycles, or for each isolation model")
       ->capture_default_str();
   command
       ->add_option("--jobs", state->jobs, "threads; 0: as many as there are cores. No verdict depends on it")

@@ -10,7 +10,7 @@
 #include "harness/history/minimal_core.h"
 #include "harness/history/object_part.h"
 #include "io/ports/assert.h"
-#include "model/serial_search.h"
+#include "model/order_search.h"
 #include "model/witness.h"
 
 namespace reel::harness {
@@ -163,17 +163,17 @@ Judgement judge(const ObjectHistory& history, const JudgeOptions& options) {
 
 namespace {
 
-// The level of a serializable model; nothing: it is another one.
-std::optional<model::Level> level_of(model::Isolation wanted) {
-  switch (wanted) {
-    case model::Isolation::serializable: return model::Level::plain;
-    case model::Isolation::strong_session_serializable: return model::Level::process;
-    case model::Isolation::strict_serializable: return model::Level::realtime;
-    default: return std::nullopt;
-  }
-}
+// At most so many are named.
+constexpr std::size_t kContradictoryShown = 12;
 
-constexpr const char* kNoOrder = "every order was tried, and none explains what was read";
+std::string no_order_explains(const std::vector<std::uint32_t>& transactions) {
+  std::string text = "no order explains what was read and written by";
+  for (std::size_t at = 0; at < std::min(transactions.size(), kContradictoryShown); ++at) {
+    text += (at == 0 ? " T" : ", T") + std::to_string(transactions[at]);
+  }
+  if (transactions.size() <= kContradictoryShown) return text;
+  return text + " and " + std::to_string(transactions.size() - kContradictoryShown) + " more";
+}
 
 // What is wrong with it, as a name or a few words; nothing: it is legal, or nobody knows.
 std::optional<std::string> what_is_wrong(std::span<const model::ClientTransaction> history,
@@ -182,10 +182,11 @@ std::optional<std::string> what_is_wrong(std::span<const model::ClientTransactio
   const auto report = model::check_transactions(history, options);
   if (!report) return std::nullopt;
   if (const model::AnomalyReport* worst = report->worst(wanted)) return model::name_of(worst->anomaly);
-  const auto level = level_of(wanted);
-  if (options.type == model::DataType::list || !level) return std::nullopt;
-  const model::SerialSearch found = model::find_serial_order(history, *level, options.steps_max);
-  return found.verdict == Verdict::illegal ? std::optional<std::string>(kNoOrder) : std::nullopt;
+  const auto rules = model::order_rules_of(wanted);
+  if (options.type == model::DataType::list || !rules) return std::nullopt;
+  const model::OrderSearch found = model::find_order(history, *rules, options.steps_max);
+  if (found.verdict != Verdict::illegal) return std::nullopt;
+  return no_order_explains(found.contradictory);
 }
 
 // Backward in steps that double from where it is illegal, then by halves: the end is mostly near the last of the anomaly.
@@ -243,40 +244,50 @@ void find_first_bad(const TransactionHistory& history, model::Isolation wanted,
   judgement.first_anomaly = *what;
 }
 
-// Registers: the search for one order decides what inference left open.
-void search_order(const TransactionHistory& history, model::Level level,
-                  const model::TransactionCheckOptions& options, TransactionJudgement& judgement) {
-  model::SerialSearch found = model::find_serial_order(history.transactions(), level, options.steps_max);
-  judgement.verdict = found.verdict;
-  if (found.verdict == Verdict::illegal) judgement.why_illegal = kNoOrder;
-  if (found.verdict == Verdict::unknown) {
-    judgement.why_unknown = "nothing speaks against it, and the budget of " +
-                            std::to_string(options.steps_max) + " steps was spent before an order was found";
-  }
-  if (found.verdict != Verdict::ok) return;
-  const auto complaint =
-      model::check_serial_order(history.transactions(), found.order, model::DataType::reg, level);
-  if (!complaint) {
-    judgement.witness = std::move(found.order);
-    return;
-  }
-  judgement.verdict = Verdict::unknown;
-  judgement.why_unknown = "the search found an order that its own replay refuses: " + *complaint;
+// An order that explains the history counts only if its replay has no complaint.
+void take_witness(std::vector<std::uint32_t> order, const std::optional<std::string>& complaint,
+                  TransactionJudgement& judgement) {
+  judgement.verdict = complaint ? Verdict::unknown : Verdict::ok;
+  judgement.why_unknown =
+      complaint ? "the checker found an order that its own replay refuses: " + *complaint : "";
+  if (!complaint) judgement.witness = std::move(order);
 }
 
-// Registers: a serializable model must not be named as satisfied where the search knows better. From the strongest on, until one
-// has an order; `wanted` has had its search.
-void refute_models(const TransactionHistory& history, model::Isolation wanted, std::uint64_t steps_max,
-                   TransactionJudgement& judgement) {
-  using enum model::Isolation;
-  for (const model::Isolation each : {strict_serializable, strong_session_serializable, serializable}) {
-    if (!judgement.report.satisfies(each)) continue;
-    const Verdict verdict =
-        each == wanted ? judgement.verdict
-                       : model::find_serial_order(history.transactions(), *level_of(each), steps_max).verdict;
-    if (verdict == Verdict::ok) return;
-    if (verdict == Verdict::illegal) judgement.report.refuted = each;
+// Registers: the search decides what inference left open, from the strongest model on; an order for one will do for all that it
+// implies. Of use even if the verdict is known: no model may be named as satisfied where the search knows better.
+// Gives the model by which the history is illegal, if it is: the wanted one, or a weaker one where that was not decided.
+model::Isolation search_orders(std::span<const model::ClientTransaction> history, model::Isolation wanted,
+                               std::uint64_t steps_max, TransactionJudgement& judgement) {
+  model::Isolation decisive = wanted;
+  std::vector<model::Isolation> proven;
+  for (std::size_t number = model::kIsolations; number-- > 0;) {
+    const auto each = static_cast<model::Isolation>(number);
+    const auto rules = model::order_rules_of(each);
+    const auto implies_it = [each](model::Isolation other) { return model::implies(other, each); };
+    if (!rules || judgement.report.violates(each) || std::ranges::any_of(proven, implies_it)) continue;
+    const model::OrderSearch found = model::find_order(history, *rules, steps_max);
+    if (found.verdict == Verdict::ok) {
+      proven.push_back(each);
+      if (!model::implies(each, wanted) || !judgement.witness.empty()) continue;
+      take_witness(found.order,
+                   rules->snapshots
+                       ? model::check_snapshot_order(history, found.order, rules->kept)
+                       : model::check_serial_order(history, found.order, model::DataType::reg, rules->kept),
+                   judgement);
+    } else if (found.verdict == Verdict::illegal) {
+      judgement.report.refuted.push_back(each);
+      if (!model::implies(wanted, each) || judgement.verdict == Verdict::illegal) continue;
+      decisive = each;
+      judgement.verdict = Verdict::illegal;
+      judgement.why_unknown.clear();
+      judgement.why_illegal = no_order_explains(found.contradictory);
+    } else if (each == wanted) {
+      judgement.verdict = Verdict::unknown;
+      judgement.why_unknown = "nothing speaks against it, and the budget of " + std::to_string(steps_max) +
+                              " steps was spent before an order was found";
+    }
   }
+  return decisive;
 }
 
 }  // namespace
@@ -291,27 +302,21 @@ std::expected<TransactionJudgement, std::string> judge(const TransactionHistory&
   if (!report) return std::unexpected(std::move(report.error()));
   TransactionJudgement judgement;
   judgement.report = std::move(*report);
-  const auto level = level_of(wanted);
   if (judgement.report.violates(wanted)) {
     judgement.verdict = Verdict::illegal;
   } else if (!judgement.report.satisfies(wanted)) {
     judgement.verdict = Verdict::unknown;
     judgement.why_unknown = "the budget of " + std::to_string(options.steps_max) +
                             " edges was spent before every kind of cycle was looked for";
-  } else if (options.type == model::DataType::reg && level) {
-    search_order(history, *level, options, judgement);
   } else if (options.type == model::DataType::list && judgement.report.found == 0) {
-    judgement.witness = judgement.report.order;
-    const auto complaint =
-        model::check_serial_order(history.transactions(), judgement.report.order, options.type);
-    if (complaint) {
-      judgement.witness.clear();
-      judgement.verdict = Verdict::unknown;
-      judgement.why_unknown = "the checker found an order that its own replay refuses: " + *complaint;
-    }
+    const std::vector<std::uint32_t>& order = judgement.report.order;
+    take_witness(order, model::check_serial_order(history.transactions(), order), judgement);
   }
-  if (options.type == model::DataType::reg) refute_models(history, wanted, options.steps_max, judgement);
-  if (judgement.verdict == Verdict::illegal) find_first_bad(history, wanted, options, judgement);
+  const model::Isolation decisive =
+      options.type == model::DataType::reg
+          ? search_orders(history.transactions(), wanted, options.steps_max, judgement)
+          : wanted;
+  if (judgement.verdict == Verdict::illegal) find_first_bad(history, decisive, options, judgement);
   return judgement;
 }
 

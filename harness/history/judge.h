@@ -59,12 +59,13 @@ struct TransactionJudgement {
   // illegal: the transaction whose end makes it so. Cut off behind that event the history is illegal, and before it it is not.
   std::optional<std::uint32_t> first_bad;
   std::string first_anomaly;  // that it then shows, or why it is illegal without one
-  // ok, of a serializable model: those that happened, in an order that was checked by replay.
+  // ok, if an order explains it: those that happened, checked by replay. Each once if it is serial, else twice: for its
+  // snapshot and its commit.
   std::vector<std::uint32_t> witness;
 };
 
-// Illegal if it shows what `wanted` forbids; and of registers, where `wanted` is a serializable model, if every order was tried
-// and none explains it (model/serial_search.h). A sentence if it is no history for the checker (model/transactions.h).
+// Illegal if it shows what `wanted` forbids; and of registers, where `wanted` is serializability or snapshot isolation, if no
+// order explains it (model/order_search.h). A sentence if it is no history for the checker (model/transactions.h).
 [[nodiscard]] std::expected<TransactionJudgement, std::string> judge(const TransactionHistory& history,
                                                                      model::Isolation wanted,
                                                                      model::TransactionCheckOptions options);

@@ -1,0 +1,388 @@
+#include "model/order_search.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "io/ports/assert.h"
+
+namespace reel::model {
+namespace {
+
+constexpr std::uint32_t kNoMember = UINT32_MAX;
+constexpr std::size_t kNotYet = SIZE_MAX;
+
+void sort_uniquely(std::vector<std::uint32_t>& numbers) {
+  std::sort(numbers.begin(), numbers.end());
+  numbers.erase(std::unique(numbers.begin(), numbers.end()), numbers.end());
+}
+
+// Of one transaction: what it saw of others, and what it left. By key; nothing: as it was at first.
+struct Outside {
+  std::map<std::uint64_t, std::optional<std::uint64_t>> seen;
+  std::map<std::uint64_t, std::uint64_t> left;
+  bool consistent = true;  // each read agrees with what it read and wrote before
+};
+
+Outside outside_of(const ClientTransaction& transaction) {
+  Outside outside;
+  for (const Access& access : transaction.accesses) {
+    if (access.verb == Access::Verb::write) outside.left[access.key] = access.value;
+    if (access.verb == Access::Verb::write || !access.known) continue;
+    const auto value = access.seen.empty() ? std::nullopt : std::optional(access.seen[0]);
+    const auto own = outside.left.find(access.key);
+    const std::optional<std::uint64_t> expected =
+        own != outside.left.end() ? own->second : outside.seen.try_emplace(access.key, value).first->second;
+    if (value != expected) outside.consistent = false;
+  }
+  return outside;
+}
+
+class Search {
+ public:
+  Search(std::span<const ClientTransaction> history, OrderRules rules, std::uint64_t steps_max)
+      : history_(history), rules_(rules), steps_max_(steps_max), members_(history.size()) {}
+
+  OrderSearch run() {
+    found_.verdict = settle() ? search() : Verdict::illegal;
+    if (found_.verdict == Verdict::ok) found_.order = std::move(order_);
+    return std::move(found_);
+  }
+
+ private:
+  // Members of which the first `done` need no look. Whoever is taken back from among those lowers it.
+  struct Queue {
+    std::vector<std::uint32_t> members;
+    std::size_t done = 0;
+  };
+  struct Version {
+    std::uint32_t writer = kNoMember;  // nobody: it was there at first
+    Queue readers;                     // done: they have begun
+  };
+  struct Read {
+    std::uint32_t version = 0;
+    std::size_t place = 0;  // among its readers
+  };
+  struct Write {
+    std::uint32_t key = 0;
+    std::uint32_t version = 0;
+    std::uint32_t overwrites = 0;  // once it has begun
+  };
+  // A transaction, if it counts.
+  struct Member {
+    bool counts = false;
+    std::vector<Read> reads;
+    std::vector<Write> writes;
+    std::uint32_t process = 0;                    // in processes_
+    std::size_t place = 0, place_in_process = 0;  // by its return
+    std::vector<std::uint32_t> choices;           // in which it is the second
+    std::size_t begun = kNotYet;                  // in order_
+    bool committed = false;
+    bool wanted[2] = {};  // its beginning, its commit: among the goals
+  };
+  // Two writers of a key: the first commits before the second begins.
+  struct Pair {
+    std::uint32_t first = kNoMember, second = kNoMember;
+  };
+  struct Goal {
+    std::uint32_t member = 0;
+    bool commit = true;  // or its snapshot
+    Pair given{};        // the goal below needs it if these came in this order; nobody: in any case
+  };
+  // Why something cannot be.
+  struct Causes {
+    std::vector<std::uint32_t> choices;  // free ones, ascending
+    std::vector<std::uint32_t> members;  // ascending
+  };
+  struct Choice {
+    Pair pair;
+    Causes causes;  // of a free one: itself
+  };
+
+  // ---- who counts, and what each of them saw of others. False: no order can explain it.
+
+  bool settle() {
+    // Key and value, nothing for the first: the version. Keys: their number.
+    std::map<std::pair<std::uint64_t, std::optional<std::uint64_t>>, std::uint32_t> named;
+    std::map<std::uint64_t, std::uint32_t> keys;
+    const auto add_version = [&](std::uint64_t key, std::optional<std::uint64_t> value, std::uint32_t by) {
+      versions_.push_back({by, {}});
+      return named[{key, value}] = static_cast<std::uint32_t>(versions_.size() - 1);
+    };
+    for (std::uint32_t each = 0; each < history_.size(); ++each) {
+      for (const Access& access : history_[each].accesses) {
+        if (!keys.try_emplace(access.key, static_cast<std::uint32_t>(keys.size())).second) continue;
+        latest_.push_back(add_version(access.key, std::nullopt, kNoMember));
+      }
+      if (history_[each].fate == Fate::aborted) continue;
+      for (const auto& [key, value] : outside_of(history_[each]).left) {
+        members_[each].writes.push_back({keys.at(key), add_version(key, value, each), 0});
+      }
+      if (history_[each].fate == Fate::committed) count(each);
+    }
+    for (std::size_t at = 0; at < all_.members.size(); ++at) {  // grows
+      const std::uint32_t each = all_.members[at];
+      const Outside outside = outside_of(history_[each]);
+      bool possible = outside.consistent;
+      for (const auto& [key, value] : outside.seen) {
+        const auto version = named.find({key, value});
+        possible = possible && version != named.end();
+        if (possible) add_read(each, version->second);
+      }
+      if (possible) continue;
+      found_.contradictory = {each};
+      return false;
+    }
+    sort_by_returns();
+    return true;
+  }
+
+  void count(std::uint32_t each) {
+    if (!std::exchange(members_[each].counts, true)) all_.members.push_back(each);
+  }
+
+  void add_read(std::uint32_t reader, std::uint32_t version) {
+    std::vector<std::uint32_t>& readers = versions_[version].readers.members;
+    members_[reader].reads.push_back({version, readers.size()});
+    readers.push_back(reader);
+    if (versions_[version].writer != kNoMember) count(versions_[version].writer);
+  }
+
+  std::uint64_t returned(std::uint32_t each) const {
+    return history_[each].fate == Fate::committed ? history_[each].returned : ClientTransaction::kOpen;
+  }
+
+  void sort_by_returns() {
+    std::sort(all_.members.begin(), all_.members.end(), [this](std::uint32_t a, std::uint32_t b) {
+      return std::pair(returned(a), a) < std::pair(returned(b), b);
+    });
+    std::map<std::uint64_t, std::uint32_t> processes;
+    for (std::size_t place = 0; place < all_.members.size(); ++place) {
+      const std::uint32_t each = all_.members[place];
+      Member& member = members_[each];
+      member.process =
+          processes.try_emplace(history_[each].process, static_cast<std::uint32_t>(processes.size()))
+              .first->second;
+      processes_.resize(processes.size());
+      member.place = place;
+      member.place_in_process = processes_[member.process].members.size();
+      processes_[member.process].members.push_back(each);
+    }
+  }
+
+  // ---- what must come first
+
+  std::uint32_t first_uncommitted(Queue& queue) {
+    for (; queue.done < queue.members.size(); ++queue.done, ++found_.steps) {
+      if (!members_[queue.members[queue.done]].committed) return queue.members[queue.done];
+    }
+    return kNoMember;
+  }
+
+  bool pending(std::uint32_t each) const { return each != kNoMember && !members_[each].committed; }
+
+  std::optional<Goal> before_snapshot(std::uint32_t each) {
+    const Member& member = members_[each];
+    if (rules_.kept != Level::plain) {
+      const std::uint32_t earlier =
+          first_uncommitted(rules_.kept == Level::process ? processes_[member.process] : all_);
+      if (returned(earlier) < history_[each].call) return Goal{earlier};
+    }
+    for (const Read& read : member.reads) {
+      if (pending(versions_[read.version].writer)) return Goal{versions_[read.version].writer};
+    }
+    for (const std::uint32_t choice : member.choices) {
+      const Pair pair = choices_[choice].pair;
+      if (pending(pair.first)) return Goal{pair.first, true, pair};
+    }
+    for (const Write& write : member.writes) {
+      const std::uint32_t writer = versions_[latest_[write.key]].writer;
+      if (pending(writer)) return Goal{writer, true, {writer, each}};
+    }
+    return std::nullopt;
+  }
+
+  // Values are unique, so a version is overwritten once: not before everybody who read it has begun.
+  std::optional<Goal> before_commit(std::uint32_t each) {
+    const Member& member = members_[each];
+    for (const Write& write : member.writes) {
+      Version& version = versions_[member.begun == kNotYet ? latest_[write.key] : write.overwrites];
+      Queue& readers = version.readers;
+      for (std::size_t at = readers.done; at < readers.members.size(); ++at, ++found_.steps) {
+        const std::uint32_t reader = readers.members[at];
+        if (members_[reader].begun != kNotYet) {
+          if (at == readers.done) ++readers.done;
+        } else if (reader != each) {
+          return Goal{reader, !rules_.snapshots, {version.writer, each}};
+        }
+      }
+    }
+    return std::nullopt;
+  }
+
+  std::optional<Goal> before(const Goal& goal) {
+    const Member& member = members_[goal.member];
+    found_.steps += 1 + member.reads.size() + member.writes.size() + member.choices.size();
+    if (!goal.commit) return before_snapshot(goal.member);
+    if (member.begun != kNotYet) return before_commit(goal.member);
+    if (rules_.snapshots) return Goal{goal.member, false};
+    const std::optional<Goal> first = before_snapshot(goal.member);
+    return first ? first : before_commit(goal.member);
+  }
+
+  // ---- the order so far
+
+  void reach(const Goal& goal) {
+    Member& member = members_[goal.member];
+    REEL_CHECK(!member.committed && (goal.commit || member.begun == kNotYet));
+    if (member.begun == kNotYet) {
+      member.begun = order_.size();
+      for (Write& write : member.writes) write.overwrites = std::exchange(latest_[write.key], write.version);
+    }
+    member.committed = goal.commit;
+    order_.push_back(goal.member);
+  }
+
+  // Until this one has not begun.
+  void take_back(std::uint32_t each) {
+    const auto lower = [](Queue& queue, std::size_t place) { queue.done = std::min(queue.done, place); };
+    for (; members_[each].begun != kNotYet; ++found_.steps) {
+      Member& member = members_[order_.back()];
+      order_.pop_back();
+      member.committed = false;
+      lower(all_, member.place);
+      lower(processes_[member.process], member.place_in_process);
+      if (member.begun != order_.size()) continue;
+      member.begun = kNotYet;
+      for (const Write& write : member.writes) latest_[write.key] = write.overwrites;
+      for (const Read& read : member.reads) lower(versions_[read.version].readers, read.place);
+    }
+  }
+
+  // ---- choices
+
+  const Choice* chosen(Pair pair) const {
+    for (const std::uint32_t choice : members_[pair.second].choices) {
+      if (choices_[choice].pair.first == pair.first) return &choices_[choice];
+    }
+    return nullptr;
+  }
+
+  void choose_the_opposite(Pair pair, Causes causes) {
+    take_back(pair.first);
+    members_[pair.first].choices.push_back(static_cast<std::uint32_t>(choices_.size()));
+    choices_.push_back({{pair.second, pair.first}, std::move(causes)});
+  }
+
+  Causes causes_of(std::span<const Goal> cycle) {
+    Causes causes;
+    for (const Goal& goal : cycle) {
+      causes.members.push_back(goal.member);
+      if (goal.given.first == kNoMember) continue;
+      const Causes& more = chosen(goal.given)->causes;
+      causes.choices.insert(causes.choices.end(), more.choices.begin(), more.choices.end());
+      causes.members.insert(causes.members.end(), more.members.begin(), more.members.end());
+    }
+    found_.steps += causes.choices.size() + causes.members.size();
+    sort_uniquely(causes.choices);
+    sort_uniquely(causes.members);
+    return causes;
+  }
+
+  // Each goal needs the next, and the last the first. False: nothing can break it.
+  bool break_up(std::span<const Goal> cycle) {
+    Pair guess;
+    for (const Goal& goal : cycle) {
+      const Pair pair = goal.given;
+      if (pair.first == kNoMember || chosen(pair) != nullptr) continue;
+      if (guess.first == kNoMember || members_[pair.first].begun > members_[guess.first].begun) guess = pair;
+    }
+    if (guess.first != kNoMember) {
+      choose_the_opposite(guess,
+                          {{static_cast<std::uint32_t>(choices_.size())}, {guess.first, guess.second}});
+      return true;
+    }
+    Causes causes = causes_of(cycle);
+    if (causes.choices.empty()) {
+      found_.contradictory = std::move(causes.members);
+      return false;
+    }
+    const std::uint32_t latest = causes.choices.back();
+    causes.choices.pop_back();
+    const Pair refuted = choices_[latest].pair;
+    for (; choices_.size() > latest; choices_.pop_back())
+      members_[choices_.back().pair.second].choices.pop_back();
+    choose_the_opposite(refuted, std::move(causes));
+    return true;
+  }
+
+  // ---- the search
+
+  bool& wanted(const Goal& goal) { return members_[goal.member].wanted[goal.commit ? 1 : 0]; }
+
+  // Commits it, behind all that it needs; or gives the cycle that is in the way.
+  std::vector<Goal> commit(std::uint32_t each) {
+    goals_.assign(1, Goal{each});
+    wanted(goals_.back()) = true;
+    while (!goals_.empty()) {
+      const std::optional<Goal> first = before(goals_.back());
+      if (!first) {
+        reach(goals_.back());
+        wanted(goals_.back()) = false;
+        goals_.pop_back();
+        continue;
+      }
+      goals_.push_back(*first);
+      if (!std::exchange(wanted(*first), true)) continue;
+      for (const Goal& goal : goals_) wanted(goal) = false;
+      const auto again = std::find_if(goals_.begin(), goals_.end(), [&](const Goal& goal) {
+        return goal.member == first->member && goal.commit == first->commit;
+      });
+      return {again + 1, goals_.end()};
+    }
+    return {};
+  }
+
+  Verdict search() {
+    for (std::uint32_t next = 0; (next = first_uncommitted(all_)) != kNoMember;) {
+      if (found_.steps > steps_max_) return Verdict::unknown;
+      const std::vector<Goal> cycle = commit(next);
+      if (!cycle.empty() && !break_up(cycle)) return Verdict::illegal;
+    }
+    return Verdict::ok;
+  }
+
+  std::span<const ClientTransaction> history_;
+  OrderRules rules_;
+  std::uint64_t steps_max_;
+  std::vector<Member> members_;  // as in the history
+  std::vector<Version> versions_;
+  std::vector<std::uint32_t> latest_;  // by key: the version of the writer that began last
+  Queue all_;                          // who counts, by their returns; done: committed
+  std::vector<Queue> processes_;       // likewise
+  std::vector<std::uint32_t> order_;
+  std::vector<Goal> goals_;  // each needs the next
+  std::vector<Choice> choices_;
+  OrderSearch found_;
+};
+
+}  // namespace
+
+std::optional<OrderRules> order_rules_of(Isolation model) {
+  switch (model) {
+    case Isolation::snapshot_isolation: return OrderRules{true, Level::plain};
+    case Isolation::strong_session_snapshot_isolation: return OrderRules{true, Level::process};
+    case Isolation::strong_snapshot_isolation: return OrderRules{true, Level::realtime};
+    case Isolation::serializable: return OrderRules{false, Level::plain};
+    case Isolation::strong_session_serializable: return OrderRules{false, Level::process};
+    case Isolation::strict_serializable: return OrderRules{false, Level::realtime};
+    default: return std::nullopt;
+  }
+}
+
+OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules,
+                       std::uint64_t steps_max) {
+  return Search(history, rules, steps_max).run();
+}
+
+}  // namespace reel::model
