@@ -25,7 +25,6 @@ class Campaign {
                     const std::function<void(const CampaignReport&)>& progress)
       : options_(options), progress_(progress), next_(options.seeds.first), start_(Clock::now()) {
     report_.simulation = options.simulation;
-    runs_left_ = options.seeds.last - options.seeds.first + 1;
   }
 
   std::expected<CampaignReport, std::string> run() {
@@ -54,7 +53,8 @@ class Campaign {
   std::expected<void, std::string> open_file() {
     if (options_.file.empty()) return {};
     if (!options_.resume) {
-      auto made = CampaignFile::create(options_.file, {options_.simulation, options_.seeds});
+      auto made =
+          CampaignFile::create(options_.file, {options_.simulation, options_.seeds, options_.strategy});
       if (!made) return std::unexpected(made.error());
       file_.emplace(*std::move(made));
       return {};
@@ -66,7 +66,10 @@ class Campaign {
     file_.emplace(*std::move(opened));
     options_.simulation = content->head.simulation;
     options_.seeds = content->head.seeds;
+    options_.strategy = content->head.strategy;
     next_ = options_.seeds.first;
+    begun_ = content->runs;
+    novelty_ = std::move(content->novelty);
     report_ = std::move(content->report);
     resumed_failures_ = report_.failures;
     return {};
@@ -84,11 +87,10 @@ class Campaign {
     if (options_.minutes > 0 && seconds_so_far() > options_.minutes * 60) return std::nullopt;
     if (options_.failures_max != 0 && report_.failures - resumed_failures_ >= options_.failures_max)
       return std::nullopt;
-    if (options_.strategy == Strategy::novelty && !exhausted_) {
+    if (options_.strategy == Strategy::novelty) {
       // As many runs as the range has seeds, whatever they are of.
-      if (runs_left_ == 0) return std::nullopt;
-      --runs_left_;
-      if (const auto again = novelty_.next()) return job_for(again->first, again->second);
+      if (begun_ >= options_.seeds.count()) return std::nullopt;
+      if (const auto again = novelty_.next(begun_++)) return job_for(again->first, again->second);
     }
     while (!exhausted_ && (!options_.seeds.takes(next_) || report_.has(next_))) advance();
     if (exhausted_) return std::nullopt;
@@ -111,10 +113,7 @@ class Campaign {
         record.failure->trace = trace_of(job);
       }
     }
-    const std::size_t situations = report_.situations.size();
-    report_.add(record);
-    if (options_.strategy == Strategy::novelty)
-      novelty_.learn(record.seed, report_.situations.size() - situations);
+    novelty_.learn(record.seed, record.respin, report_.add(record));
     if (file_) {
       if (auto added = file_->add(record); !added) broken_ = added.error();
     }
@@ -152,7 +151,7 @@ class Campaign {
   std::string broken_;  // why the file cannot be written any more
   std::uint64_t resumed_failures_ = 0;
   NoveltySearch novelty_;
-  std::uint64_t runs_left_ = 0;
+  std::uint64_t begun_ = 0;  // runs of a search for novelty
   std::deque<Job> recordings_;
   std::map<std::string, std::string> recorded_;  // by signature
   CampaignReport report_;

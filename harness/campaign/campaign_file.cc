@@ -25,6 +25,7 @@ std::string head_line(const CampaignHead& head) {
   json["last"] = head.seeds.last;
   json["shard"] = head.seeds.shard;
   json["shards"] = head.seeds.shards;
+  json["strategy"] = name_of(head.strategy);
   json["options"] = head.simulation.to_map();
   return json.dump();
 }
@@ -46,6 +47,10 @@ std::expected<CampaignHead, std::string> parse_head(std::string_view line) {
   }
   head.seeds.shard = static_cast<std::uint32_t>(shard);
   head.seeds.shards = static_cast<std::uint32_t>(shards);
+  const Json named = json.value("strategy", Json(name_of(head.strategy)));
+  const auto strategy = named.is_string() ? strategy_by_name(named.get<std::string>()) : std::nullopt;
+  if (!strategy) return std::unexpected("its strategy is none that this build knows");
+  head.strategy = *strategy;
   if (!json.contains("options") || !json["options"].is_object()) return std::unexpected("it has no options");
   std::map<std::string, std::string> options;
   for (const auto& [key, value] : json["options"].items()) {
@@ -90,7 +95,7 @@ std::expected<CampaignContent, std::string> read_campaign(const std::string& pat
   for (std::uint64_t number = 2; next_line(in, line); ++number) {
     const auto record = reader.read(line);
     if (!record) return wrong(number, record.error());
-    content.report.add(*record);
+    content.novelty.learn(record->seed, record->respin, content.report.add(*record));
     ++content.runs;
     content.whole_bytes += line.size() + 1;
   }

@@ -13,6 +13,7 @@
 
 #include "harness/campaign/campaign_report.h"
 #include "harness/campaign/run_record.h"
+#include "harness/campaign/search.h"
 
 namespace reel::harness {
 
@@ -36,11 +37,13 @@ struct SeedRange {
 struct CampaignHead {
   SimulationOptions simulation;  // its seed means nothing
   SeedRange seeds;
+  Strategy strategy = Strategy::uniform;
 };
 
 struct CampaignContent {
   CampaignHead head;
   CampaignReport report;
+  NoveltySearch novelty;           // as these runs have left it
   std::vector<std::string> names;  // of marks, as the file numbers them
   std::uint64_t runs = 0;          // in this file
   std::uint64_t whole_bytes = 0;   // up to the last whole line

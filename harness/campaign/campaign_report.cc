@@ -67,16 +67,17 @@ bool is_in_matrix(const CampaignReport& report, sim::FaultKind kind) {
 
 }  // namespace
 
-void CampaignReport::add(const RunRecord& record) {
+std::uint64_t CampaignReport::add(const RunRecord& record) {
   const auto [known, is_new] = chains_.emplace(std::pair{record.seed, record.respin}, record.chain);
   if (!is_new) {
-    if (known->second == record.chain) return;
-    return add_failure(record, {FailureClass::determinism,
-                                "determinism",
-                                "merge",
-                                "determinism | merge",
-                                "seed " + std::to_string(record.seed) + " was another run elsewhere",
-                                {}});
+    if (known->second == record.chain) return 0;
+    add_failure(record, {FailureClass::determinism,
+                         "determinism",
+                         "merge",
+                         "determinism | merge",
+                         "seed " + std::to_string(record.seed) + " was another run elsewhere",
+                         {}});
+    return 0;
   }
   ++seeds;
   if (record.repeated) ++repeated;
@@ -90,8 +91,10 @@ void CampaignReport::add(const RunRecord& record) {
   faults += record.faults;
   for (const std::string& mark : record.marks) ++marks[mark];
   for (const auto& [cell, count] : record.cells) cells[cell] += count;
+  const std::size_t met = situations.size();
   situations.insert(record.situations.begin(), record.situations.end());
   if (record.failure) add_failure(record, *record.failure);
+  return situations.size() - met;
 }
 
 void CampaignReport::add_failure(const RunRecord& record, const FailureRecord& failure) {
@@ -110,6 +113,7 @@ void CampaignReport::add_failure(const RunRecord& record, const FailureRecord& f
 }
 
 std::uint64_t CampaignReport::chain() const {
+  if (chains_.size() == 1) return chains_.begin()->second;
   io::Hasher hasher;
   for (const auto& [run, value] : chains_) {
     hasher.add(run.first);

@@ -27,7 +27,8 @@ struct FailureKind {
 
 class CampaignReport {
  public:
-  void add(const RunRecord& record);
+  // Gives how many of its situations no run before it had met.
+  std::uint64_t add(const RunRecord& record);
 
   SimulationOptions simulation;  // of every run; its seed means nothing
   std::uint64_t seeds = 0;
@@ -50,7 +51,7 @@ class CampaignReport {
 
   double simulated_seconds() const { return static_cast<double>(simulated_ns) / 1e9; }
   bool has(std::uint64_t seed) const { return chains_.contains({seed, 0}); }
-  // A hash over all runs' chains, in order of seed.
+  // A hash over all runs' chains, in order of seed; of a single run its own.
   [[nodiscard]] std::uint64_t chain() const;
 
  private:

@@ -183,23 +183,26 @@ TEST(Campaign, OneRunInTwentyIsRepeated) {
   EXPECT_EQ(unlike.failing.size(), 1u);
 }
 
+// Shapes of even seeds show something new each time, some more, some less; those of odd ones never do.
+RunReport even_shapes_are_rich(const SimulationOptions& one) {
+  RunReport report = pretend(one);
+  report.chain += one.cuts.respin;
+  report.situations = {1, 2};
+  const std::uint64_t fresh = one.seed % 2 == 0 ? 1 + io::keyed_hash(5, {one.seed, one.cuts.respin}) % 3 : 0;
+  for (std::uint64_t each = 0; each < fresh; ++each)
+    report.situations.push_back(io::keyed_hash(3, {one.seed, one.cuts.respin, each}));
+  return one.seed == 2 && one.cuts.respin >= 5 ? failing(report, "rare", "deep in one shape") : report;
+}
+
 // A search that forgets shapes would be uniform, and one that never leaves a shape would see nothing else.
 TEST(Campaign, NoveltyGoesWhereSituationsAreNew) {
-  // Shapes of even seeds show something new each time, those of odd ones never do.
-  CampaignOptions options = campaign_of(300, [](const SimulationOptions& one) {
-    RunReport report = pretend(one);
-    report.chain += one.cuts.respin;
-    report.situations = {1, 2};
-    if (one.seed % 2 == 0) report.situations.push_back(io::keyed_hash(3, {one.seed, one.cuts.respin}));
-    if (one.seed == 2 && one.cuts.respin >= 5) report = failing(report, "rare", "deep in one shape");
-    return report;
-  });
+  CampaignOptions options = campaign_of(300, even_shapes_are_rich);
   const CampaignReport uniform = run(options);
   options.strategy = Strategy::novelty;
   const CampaignReport novelty = run(options);
   EXPECT_EQ(uniform.seeds, 300u);
   EXPECT_EQ(novelty.seeds, 300u);
-  EXPECT_GT(novelty.situations.size(), uniform.situations.size() + 50);
+  EXPECT_GT(novelty.situations.size(), uniform.situations.size() + 100);
   EXPECT_GT(novelty.marks.at("odd"), 30u) << "new seeds are tried all the same";
   for (const auto& [signature, kind] : novelty.failing) EXPECT_GE(kind.respin, 5u);
 }
@@ -237,6 +240,25 @@ TEST_F(CampaignFiles, GoOnWhereTheyWereLeft) {
     const auto again = read_campaign(file("b"));
     ASSERT_TRUE(again.has_value()) << again.error();
     expect_alike(whole, again->report);
+  }
+}
+
+// A search that goes on could have forgotten what it had learned, or run again what it had run.
+TEST_F(CampaignFiles, ASearchGoesOnAsItWouldHave) {
+  CampaignOptions options = campaign_of(120, even_shapes_are_rich, 0);
+  options.strategy = Strategy::novelty;
+  options.seeds.shard = options.seeds.shards = 3;
+  options.file = file("a");
+  const CampaignReport whole = run(options);
+  EXPECT_EQ(whole.seeds, 40u);
+  const std::string lines = content("a");
+  for (const std::size_t cut : {lines.size() / 3, lines.size() / 2, lines.size()}) {
+    write("b", lines.substr(0, cut));
+    CampaignOptions rest = campaign_of(1, even_shapes_are_rich, 0);
+    rest.file = file("b");
+    rest.resume = true;
+    expect_alike(whole, run(rest));
+    EXPECT_EQ(content("b"), lines);
   }
 }
 

@@ -1,7 +1,5 @@
 #include "harness/campaign/search.h"
 
-#include <iterator>
-
 namespace reel::harness {
 namespace {
 
@@ -27,18 +25,22 @@ std::optional<Strategy> strategy_by_name(std::string_view name) {
   return std::nullopt;
 }
 
-std::optional<std::pair<std::uint64_t, std::uint64_t>> NoveltySearch::next() {
-  if (runs_++ % kNewSeedOneIn == 0 || promising_.empty()) return std::nullopt;
-  const auto best = std::prev(promising_.end());
-  const std::uint64_t seed = best->second;
-  promising_.erase(best);
-  return std::pair{seed, ++respins_[seed]};
+std::optional<std::pair<std::uint64_t, std::uint64_t>> NoveltySearch::next(std::uint64_t runs) {
+  if (runs % kNewSeedOneIn == 0 || promising_.empty()) return std::nullopt;
+  const LastRun best = *promising_.rbegin();
+  forget(best.seed);
+  return std::pair{best.seed, best.respin + 1};
 }
 
-void NoveltySearch::learn(std::uint64_t seed, std::uint64_t fresh) {
+void NoveltySearch::learn(std::uint64_t seed, std::uint64_t respin, std::uint64_t fresh) {
+  forget(seed);
   if (fresh == 0) return;
-  promising_.emplace(fresh, seed);
-  if (promising_.size() > kPromisingMax) promising_.erase(promising_.begin());
+  promising_.insert(by_seed_[seed] = {fresh, ++learned_, seed, respin});
+  if (promising_.size() > kPromisingMax) forget(promising_.begin()->seed);
+}
+
+void NoveltySearch::forget(std::uint64_t seed) {
+  if (const auto last = by_seed_.extract(seed)) promising_.erase(last.mapped());
 }
 
 }  // namespace reel::harness

@@ -161,12 +161,6 @@ CampaignOptions SimCommand::campaign() const {
   if (minutes > 0 && seeds.empty()) options.seeds.last = kNoLastSeed;
   parse_shard(shard, options.seeds);
   options.strategy = which.known_strategy();
-  if (options.strategy == Strategy::novelty &&
-      (!file.empty() || !resume.empty() || options.seeds.shards != 1)) {
-    misuse(
-        "which runs a search for novelty makes depends on what it finds: only seeds in their order are "
-        "shared out, kept and resumed");
-  }
   options.minutes = minutes;
   options.jobs = processes_of(jobs);
   options.failures_max = failures;
@@ -262,7 +256,7 @@ void add_sim(CLI::App& app, Run& run) {
       ->capture_default_str();
   command->add_option("--file", state->file, "keep what is found in this new file, to go on or to merge");
   command->add_option("--resume", state->resume,
-                      "go on with the campaign of this file; options and seeds are the file's");
+                      "go on with the campaign of this file; options, seeds and strategy are the file's");
   command->add_option("--junit", state->junit, "write a report of JUnit's XML into this file");
   command->add_option("--trace", state->trace, "with --seed: record the run into this file");
   command->add_option("--mark", state->marks,
