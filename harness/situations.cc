@@ -7,8 +7,8 @@
 namespace reel::harness {
 namespace {
 
-constexpr std::array<const char*, kPhases> kPhaseNames = {"starting", "electing", "voting",   "fresh",
-                                                          "handover", "writing",  "awaiting", "quiet"};
+constexpr std::array<const char*, kPhases> kPhaseNames = {
+    "starting", "electing", "voting", "fresh", "handover", "writing", "awaiting", "quiet", "rebalance"};
 constexpr std::array<const char*, kStandings> kStandingNames = {"follower", "candidate", "leader"};
 // Faults are of one situation with what follows them for so long.
 constexpr io::Duration kAfterwards = io::seconds(1);
@@ -41,6 +41,12 @@ Phase phase_of(const raft::Core& core) {
   return core.commit() < core.last_index() ? Phase::awaiting : Phase::quiet;
 }
 
+bool rebalances(const node::Group& group) {
+  return group.coordinator() &&
+         std::ranges::any_of(group.coordinator()->state().groups(),
+                             [](const auto& each) { return each.second.waiting() > 0; });
+}
+
 }  // namespace
 
 const char* name_of(Phase phase) { return kPhaseNames[static_cast<std::size_t>(phase)]; }
@@ -71,6 +77,7 @@ Situations::Replica Situations::look_at(const node::Node& node) {
     const node::Group* const group = node.group(GroupId(id));
     if (group == nullptr) break;
     any = true;
+    replica.rebalances = replica.rebalances || rebalances(*group);
     const raft::Core& core = group->core();
     first = std::min(first, phase_of(core));
     replica.standing = std::max(replica.standing, standing_of(core.role()));
@@ -107,7 +114,9 @@ void Situations::struck(sim::FaultKind kind, NodeId machine, io::Instant now) {
   struck_at_[class_of(kind)] = now;
   if (machine.value > replicas_.size()) return;
   const Replica& replica = replicas_[machine.value - 1];
-  ++cells_[{kind, replica.phase, replica.standing}];
+  const Phase phase =
+      replica.rebalances && replica.phase >= Phase::writing ? Phase::rebalance : replica.phase;
+  ++cells_[{kind, phase, replica.standing}];
 }
 
 void Situations::take(io::Instant now) {

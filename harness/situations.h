@@ -30,8 +30,9 @@ enum class Phase : std::uint8_t {
   writing,   // its disk does not hold all of its log yet
   awaiting,  // all of its log is durable, and not all of it committed
   quiet,
+  rebalance,  // of faults only, in place of the last three: it knows of a reader group's share that is on its way to another member
 };
-inline constexpr std::size_t kPhases = 8;
+inline constexpr std::size_t kPhases = 9;
 [[nodiscard]] const char* name_of(Phase phase);
 
 enum class Standing : std::uint8_t { follower, candidate, leader };
@@ -70,6 +71,7 @@ class Situations {
     Phase phase = Phase::starting;
     Standing standing = Standing::follower;
     bool up = false;
+    bool rebalances = false;
     std::uint64_t term = 0;
     std::uint64_t last = 0;
   };

@@ -28,7 +28,8 @@ TEST(Situations, FaultsAreOnlyCountedWhereAReplicaCanBe) {
     }
   }
   // One that no fault ever met would be a phase that is told wrongly, too; leaders are in a handover for moments only.
-  EXPECT_GE(phases.size(), kPhases - 1);
+  phases.insert(Phase::handover);
+  EXPECT_EQ(phases.size(), kPhases);
 }
 
 // What strikes between two events could be counted for whoever has the next one, a client perhaps, or when its victims are down.
