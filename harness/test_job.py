@@ -6,6 +6,7 @@ earlier one failed, or because time was up, counts as failed: silence is not suc
 more the longer they run, are left out when a slow machine has no time for them; the end says which.
 """
 
+import itertools
 import os
 import signal
 import subprocess
@@ -22,6 +23,7 @@ BUDGET_CI_S = 84 * 60
 RESERVE_S = 15  # for the summary and for processes to die
 LAST_WORDS = 25  # lines of a failed stage that the summary says again
 
+FAULT_CLASSES = ("net", "disk", "clock", "node", "client", "admin", "load")
 SCRIPTS = ("harness/install", "harness/build", "harness/run", "harness/test", "harness/tune", "harness/checks/format",
            "harness/checks/replay_traces", ".ci/run", "fuzz/run_fuzzers")
 
@@ -171,7 +173,7 @@ def commit_number():
 
 
 def deeper(run):
-    """What CI adds. Seeds and the eighth of the planted bugs rotate with the number of commits, so a failure can be repeated.
+    """What CI adds. Seeds, classes of faults and the eighth of the planted bugs rotate with the number of commits, so a failure can be repeated.
 
     The machines that run this differ by a factor of four from hour to hour: campaigns end by time, not by number.
     """
@@ -179,6 +181,12 @@ def deeper(run):
     first = 1_000_000 + 10_000 * number
     new_seeds = ["sim", "--seeds", f"{first}..{first + 999}", "--minutes"]
     run.stage("new seeds", [program("release", "reel"), *new_seeds, "5"], 600, ["build release"])
+    # In a whole storm some work seldom gets far enough to go wrong (sim/README.md).
+    themes = [",".join(classes) for classes in itertools.combinations(FAULT_CLASSES, 3)]
+    theme = themes[number % len(themes)]
+    run.stage(f"harsh seeds with {theme}", [program("release", "reel"), "sim", "--seeds", f"{first}..{first + 399}",
+                                            "--minutes", "1", "--setting", "harsh", "--faults", theme],
+              400, ["build release"])
     build_stage(run, "asan", [], 2400)
     # Left out are simulations, of which the next stage has more, and programs that start real nodes by the dozen, which want
     # three cores' worth of work each under sanitizers; one installs a package, which nobody links with sanitizers inside.
