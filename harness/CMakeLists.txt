@@ -12,8 +12,8 @@ add_library(reel_simulation STATIC bank_client.cc bank_operation.cc byte_streams
                                    last_words.cc list_client.cc lock_client.cc log_client.cc mischief.cc moments.cc
                                    noticed.cc oracles.cc overload_client.cc programs.cc view_client.cc query_client.cc recording.cc
                                    rolling_upgrade.cc rpc_machine.cc shape.cc shrink.cc simulated_machine.cc simulated_node.cc
-                                   simulation.cc simulation_clients.cc situations.cc space_time.cc stopping.cc time_travel.cc
-                                   trace_difference.cc trial.cc)
+                                   simulation.cc simulation_clients.cc situations.cc space_time.cc step_command.cc stopping.cc
+                                   time_travel.cc trace_difference.cc trial.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
                       PRIVATE reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.
@@ -35,7 +35,7 @@ reel_test(harness_history_test history/events_test.cc history/judge_test.cc LIBS
 add_executable(reel-sim simulator_main.cc)
 target_link_libraries(reel-sim PRIVATE reel_allocator reel_simulation_commands)
 reel_test(harness_simulation_test campaign/campaign_test.cc client_history_test.cc command/simulation_flags_test.cc
-                                  cuts_test.cc disk_survey_test.cc noticed_test.cc provision_test.cc shape_test.cc shrink_test.cc
+                                  cuts_test.cc disk_survey_test.cc exploration_test.cc noticed_test.cc provision_test.cc shape_test.cc shrink_test.cc
                                   simulation_test.cc situations_test.cc space_time_test.cc time_travel_test.cc
                                   trace_difference_test.cc LIBS reel_simulation_commands)
 reel_test(harness_refinement_test refinement_test.cc LIBS reel_simulation)

@@ -2,6 +2,9 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
+#include "harness/step_command.h"
 #include "io/ports/assert.h"
 #include "node/describe.h"
 
@@ -81,6 +84,30 @@ std::string line_of(const explorer::Act& act, const explorer::Playback& playback
                      log_of(core));
 }
 
+std::string vote_of(const HardState& state) {
+  return fmt::format("t{}, voted for {}{}", state.term.value,
+                     state.vote == NodeId() ? "nobody" : std::to_string(state.vote.value),
+                     state.forgot ? ", without memory" : "");
+}
+
+std::string state_of(const explorer::Playback& playback, NodeId node) {
+  const explorer::Replica& replica = playback.replica(node);
+  const raft::Core& core = replica.core();
+  std::string text = fmt::format("node {}: {} {}; log {}\n  disk: {}; log", node.value, name_of(core.role()),
+                                 vote_of(core.hard_state()), log_of(core), vote_of(replica.saved()));
+  for (const EntryIdentity& entry : replica.disk())
+    text += fmt::format(" {}/{}", entry.index.value, entry.term.value);
+  for (const raft::Fault& fault : replica.disk_faults())
+    text += fmt::format("; body {} is not whole", fault.index.value);
+  text += fmt::format("\n  not durable yet: {} journal writes, {} hard states\n",
+                      replica.unfinished_appends(), replica.unfinished_saves());
+  for (const explorer::Playback::Flight& flight : playback.in_flight()) {
+    if (flight.to == node)
+      text += fmt::format("  under way from {}: {}\n", flight.from.value, said(flight.message));
+  }
+  return text;
+}
+
 }  // namespace
 
 bool is_exploration(const sim::Trace& trace) {
@@ -133,6 +160,39 @@ PlayedCounterexample play(const Counterexample& counterexample) {
   played.violation = playback.violation();
   played.chain = playback.chain();
   return played;
+}
+
+std::optional<std::string> inspect(const Counterexample& counterexample, std::uint64_t steps,
+                                   std::string_view node) {
+  explorer::Playback playback(counterexample.bounds);
+  for (std::size_t at = 0; at < steps && at < counterexample.acts.size(); ++at) {
+    const bool possible = playback.play(counterexample.acts[at]).has_value();
+    REEL_CHECK(possible);
+  }
+  std::string text;
+  for (std::uint32_t each = 1; each <= counterexample.bounds.nodes; ++each) {
+    if (node.empty() || machine_by_name(node) == NodeId(each)) text += state_of(playback, NodeId(each));
+  }
+  return text.empty() ? std::nullopt : std::optional(text);
+}
+
+void step_through(const Counterexample& counterexample, int in) {
+  const PlayedCounterexample played = play(counterexample);
+  std::uint64_t here = 0;
+  for (StepCommand command{StepCommand::Verb::go, {0, {}}}; command.verb != StepCommand::Verb::quit;
+       command = read_step_command(in, here)) {
+    if (command.verb == StepCommand::Verb::inspect) {
+      fmt::print("{}", inspect(counterexample, here, command.machine)
+                           .value_or("this run has no machine '" + command.machine + "'\n"));
+    } else if (!command.moment.events) {
+      fmt::print("{}\n", kCounterexamplesHaveNoTime);
+    } else {
+      here = std::min<std::uint64_t>(*command.moment.events, played.steps.size());
+      fmt::print("step {}: {}\n", here, here == 0 ? "nothing has happened" : played.steps[here - 1]);
+      if (here == played.steps.size() && played.violation)
+        fmt::print("the rule that is broken: {}\n", played.violation->sentence);
+    }
+  }
 }
 
 }  // namespace reel::harness

@@ -79,7 +79,7 @@ bool is_reached(const Moment& moment, const sim::World& world) {
   return world.events() > 0 && world.next_time() > moment.time;  // before the first boot nothing waits
 }
 
-std::optional<NodeId> machine_by_name(const Simulation& simulation, std::string_view name) {
+std::optional<NodeId> machine_by_name(std::string_view name) {
   for (const std::string_view word : {"node", "client"}) {
     if (!name.starts_with(word)) continue;
     name.remove_prefix(word.size());
@@ -89,7 +89,11 @@ std::optional<NodeId> machine_by_name(const Simulation& simulation, std::string_
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number);
   if (error != std::errc() || end != name.data() + name.size()) return std::nullopt;
-  const NodeId id(number);
+  return NodeId(number);
+}
+
+std::optional<NodeId> machine_by_name(const Simulation& simulation, std::string_view name) {
+  const std::optional<NodeId> id = machine_by_name(name);
   for (const auto* machines : {&simulation.replicas(), &simulation.clients()}) {
     if (std::find(machines->begin(), machines->end(), id) != machines->end()) return id;
   }

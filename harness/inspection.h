@@ -21,7 +21,9 @@ struct Moment {
 // Nothing of the run is missing before the moment: the next event would be beyond it.
 [[nodiscard]] bool is_reached(const Moment& moment, const sim::World& world);
 
-// "node2", "node 2", "client101" or a number: a machine of this run; nullopt if it has none such.
+// "node2", "node 2", "client101" or a number; nullopt: it is none of these.
+[[nodiscard]] std::optional<NodeId> machine_by_name(std::string_view name);
+// And nullopt if this run has none such.
 [[nodiscard]] std::optional<NodeId> machine_by_name(const Simulation& simulation, std::string_view name);
 
 // A machine, readable: whether it runs; of a replica everything that its node tells (node/describe.h); its disk; its links that

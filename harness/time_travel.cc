@@ -8,13 +8,13 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <memory>
 
 #include "harness/child_process.h"
 #include "harness/recording.h"
+#include "harness/step_command.h"
 #include "io/ports/assert.h"
 
 namespace reel::harness {
@@ -25,7 +25,6 @@ constexpr std::uint64_t kCheckpoints = 48;
 constexpr std::uint64_t kCheckpointEventsMin = 500;
 // A future that goes on for so long is taken for one that does not fail.
 constexpr std::uint32_t kFutureCpuSeconds = 20;
-constexpr std::size_t kCommandMax = 256;
 // Keys the seeds of futures.
 constexpr std::uint64_t kFuture = 0x6675'7475'7265;
 
@@ -142,10 +141,13 @@ class Stepper {
   // Reads commands as long as they are about this moment.
   void serve() {
     while (simulation_->world().events() >= shared_->target) {
-      std::string line;
       show();
-      if (!read_line(line)) finish();
-      obey(line);
+      const StepCommand command = read_step_command(in_, simulation_->world().events());
+      switch (command.verb) {
+        case StepCommand::Verb::go: go(command.moment); break;
+        case StepCommand::Verb::inspect: look(command.machine); break;
+        case StepCommand::Verb::quit: finish();
+      }
     }
   }
 
@@ -171,49 +173,8 @@ class Stepper {
     _exit(0);
   }
 
-  // A byte at a time: what is behind the line belongs to whichever process goes on.
-  bool read_line(std::string& line) const {
-    if (isatty(in_) != 0) {
-      std::printf("(n)ext [N], (b)ack [N], (g)o MOMENT, (i)nspect [MACHINE], (q)uit > ");
-      std::fflush(stdout);
-    }
-    while (line.size() < kCommandMax) {
-      char c = 0;
-      const ssize_t got = read(in_, &c, 1);
-      if (got < 0 && errno == EINTR) continue;
-      if (got <= 0) return !line.empty();
-      if (c == '\n') return true;
-      line += c;
-    }
-    return true;
-  }
-
-  void obey(const std::string& line) {
-    const std::size_t space = std::min(line.find(' '), line.size());
-    const std::string verb = line.substr(0, space);
-    const std::string argument = space < line.size() ? line.substr(space + 1) : "";
-    if (verb == "q" || verb == "quit") finish();
-    if (verb == "i" || verb == "inspect") return look(argument);
-    if (verb == "g" || verb == "go") return go(argument);
-    const bool back = verb == "b" || verb == "back";
-    if (!back && verb != "n" && verb != "next" && !verb.empty()) return complain(line);
-    std::uint64_t count = 1;
-    if (!argument.empty()) {
-      const auto moment = parse_moment(argument);
-      if (!moment || !moment->events) return complain(line);
-      count = *moment->events;
-    }
-    const std::uint64_t here = simulation_->world().events();
-    jump(back ? here - std::min(count, here) : here + std::min(count, UINT64_MAX - here));
-  }
-
-  void go(const std::string& where) {
-    const auto moment = parse_moment(where);
-    if (!moment) {
-      std::printf("%s\n", moment.error().c_str());
-      return;
-    }
-    if (moment->events) return jump(*moment->events);
+  void go(const Moment& moment) {
+    if (moment.events) return jump(*moment.events);
     // How many events there are until then, another process has to find out.
     std::uint64_t* const found = static_cast<std::uint64_t*>(
         mmap(nullptr, sizeof(std::uint64_t), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0));
@@ -221,8 +182,8 @@ class Stepper {
     const pid_t child = fork();
     if (child == 0) {
       Simulation simulation(trial_.options, trial_.overrides, trial_.between);
-      simulation.stop_at(moment->time);
-      simulation.between_events([&] { return !is_reached(*moment, simulation.world()); });
+      simulation.stop_at(moment.time);
+      simulation.between_events([&] { return !is_reached(moment, simulation.world()); });
       (void)simulation.run();
       *found = simulation.world().events();
       _exit(0);
@@ -251,11 +212,6 @@ class Stepper {
       for (const NodeId node : simulation_->replicas())
         std::printf("%s", inspect(*simulation_, node).c_str());
     }
-    std::fflush(stdout);
-  }
-
-  static void complain(const std::string& line) {
-    std::printf("'%s' is no command: next [N], back [N], go MOMENT, inspect [MACHINE], quit\n", line.c_str());
     std::fflush(stdout);
   }
 

@@ -34,6 +34,7 @@ struct ReplayCommand {
   Exit play_counterexample(const std::string& path, const sim::Trace& trace) const;
   bool travels() const { return !until.empty() || steps || futures != 0 || culprit || !at.empty(); }
   Exit travel() const;
+  Exit travel_in_counterexample(const sim::Trace& trace) const;
   Exit show_state(const sim::Trace& trace) const;
   Exit show_futures(const sim::Trace& trace) const;
   Exit show_culprit(const sim::Trace& trace) const;
@@ -47,24 +48,25 @@ sim::Trace trace_at(const std::string& path) {
   return std::move(*trace);
 }
 
-constexpr const char* kNoWorld =
-    " is a counterexample of an exploration: `reel replay` prints its steps, there is no world to travel in";
-
-std::expected<Counterexample, std::string> counterexample_at(const std::string& path,
-                                                             const sim::Trace& trace) {
+Counterexample counterexample_at(const std::string& path, const sim::Trace& trace) {
   auto counterexample = counterexample_of(trace);
   if (!counterexample) refuse(path + ": " + counterexample.error());
-  return counterexample;
+  return *std::move(counterexample);
+}
+
+// Empty: none.
+std::string divergence_of(const PlayedCounterexample& played, const sim::Trace& trace) {
+  if (played.impossible) return *played.impossible;
+  const bool same = played.chain == trace.chain && (played.violation ? played.violation->sentence : "") ==
+                                                       (trace.failure ? trace.failure->text : "");
+  return same ? "" : "it ends in another state";
 }
 
 Exit ReplayCommand::play_counterexample(const std::string& path, const sim::Trace& trace) const {
-  const PlayedCounterexample played = play(*counterexample_at(path, trace));
+  const PlayedCounterexample played = play(counterexample_at(path, trace));
   const std::string failure = played.violation ? played.violation->sentence : "";
-  const bool same = !played.impossible && played.chain == trace.chain &&
-                    failure == (trace.failure ? trace.failure->text : "");
-  const std::string divergence = played.impossible ? *played.impossible
-                                 : same            ? ""
-                                                   : "it ends in another state";
+  const std::string divergence = divergence_of(played, trace);
+  const bool same = divergence.empty();
   if (json) {
     const nlohmann::ordered_json object{{"trace", path},
                                         {"same", same},
@@ -133,6 +135,10 @@ Moment moment_of(const std::string& text) {
   return *moment;
 }
 
+[[noreturn]] void no_such_machine(const std::string& name) {
+  misuse("this run has no machine '" + name + "': name one such as node1 or client101");
+}
+
 Exit ReplayCommand::show_state(const sim::Trace& trace) const {
   const Moment moment = moment_of(until);
   std::string unknown;
@@ -150,8 +156,7 @@ Exit ReplayCommand::show_state(const sim::Trace& trace) const {
       fmt::print("the run has failed: {}\n", failure->text);
   });
   if (!played) refuse(paths.front() + ": " + played.error());
-  if (!unknown.empty())
-    misuse("this run has no machine '" + unknown + "': name one such as node1 or client101");
+  if (!unknown.empty()) no_such_machine(unknown);
   return Exit::ok;
 }
 
@@ -225,6 +230,27 @@ void demand_the_same_run(const std::string& path, const sim::Trace& trace) {
   if (replayed->divergence) refuse(path + " is another run in this build: " + replayed->divergence->text);
 }
 
+Exit ReplayCommand::travel_in_counterexample(const sim::Trace& trace) const {
+  const std::string& path = paths.front();
+  if (!steps && until.empty())
+    refuse(path + " is a counterexample of an exploration: it draws nothing, so it has no other futures");
+  const Counterexample counterexample = counterexample_at(path, trace);
+  const std::string divergence = divergence_of(play(counterexample), trace);
+  if (!divergence.empty()) refuse(path + " is another run in this build: " + divergence);
+  if (steps) {
+    step_through(counterexample, STDIN_FILENO);
+    return Exit::ok;
+  }
+  const Moment moment = moment_of(until);
+  if (!moment.events) misuse(kCounterexamplesHaveNoTime);
+  for (const std::string& name : inspected.empty() ? std::vector<std::string>(1) : inspected) {
+    const auto state = inspect(counterexample, *moment.events, name);
+    if (!state) no_such_machine(name);
+    fmt::print("{}", *state);
+  }
+  return Exit::ok;
+}
+
 Exit ReplayCommand::travel() const {
   if (paths.size() != 1) misuse("--until, --step, --fork and --culprit go through one trace");
   if (!until.empty() + steps + culprit + !at.empty() > 1)
@@ -234,7 +260,7 @@ Exit ReplayCommand::travel() const {
   if (futures > kFuturesMax) misuse("--fork is at most 10000");
   if (json && (steps || !until.empty())) misuse("--until and --step show text for people: leave out --json");
   const sim::Trace trace = trace_at(paths.front());
-  if (is_exploration(trace)) refuse(paths.front() + kNoWorld);
+  if (is_exploration(trace)) return travel_in_counterexample(trace);
   if (!until.empty()) return show_state(trace);
   demand_the_same_run(paths.front(), trace);
   if (culprit) return show_culprit(trace);
@@ -264,7 +290,7 @@ Exit print_hash(const std::string& path) {
 Exit view(const std::string& path, std::uint64_t lines, std::uint64_t columns) {
   const sim::Trace trace = trace_at(path);
   if (is_exploration(trace)) {
-    for (const std::string& step : play(*counterexample_at(path, trace)).steps) fmt::print("{}\n", step);
+    for (const std::string& step : play(counterexample_at(path, trace)).steps) fmt::print("{}\n", step);
     return Exit::ok;
   }
   const auto options = options_of(trace);

@@ -45,16 +45,16 @@ class Playback {
   [[nodiscard]] std::expected<Done, std::string> play(const Act& act);
   const std::optional<model::Violation>& violation() const { return violation_; }
   const Replica& replica(NodeId node) const { return replicas_[node.value - 1]; }
-  std::size_t in_flight() const { return flights_.size(); }
-  // Of everything that happened so far: equal for equal runs.
-  std::uint64_t chain() const { return chain_; }
-
- private:
   struct Flight {
     NodeId from;
     NodeId to;
     PeerMessage message;
   };
+  const std::vector<Flight>& in_flight() const { return flights_; }
+  // Of everything that happened so far: equal for equal runs.
+  std::uint64_t chain() const { return chain_; }
+
+ private:
   void move(NodeId node, const Move& move, Done& done);
   void judge(NodeId node, std::uint8_t commit_before, const Replica::Outcome& outcome);
 
