@@ -1296,6 +1296,14 @@ class Histories(Contract):
             self.assertFalse([name for name in shown["strongest"] if "serializable" in name or "snapshot" in name])
         self.assertEqual(shown["reason"], "no order explains what was read and written by T0, T1, T2")
 
+    def test_appends_that_nobody_read_conflict_all_the_same(self):
+        """Each missed the other, and both appended to z: in which order no cycle can say, and snapshots allow neither."""
+        done = [(0, "[:r :x []] [:append :y 1] [:append :z 1]"), (1, "[:r :y []] [:append :x 1] [:append :z 2]")]
+        path = self.write("history.edn", [f"{{:process {process} :type :{type_} :f :txn :value [{value}]}}"
+                                          for type_ in ("invoke", "ok") for process, value in done])
+        shown = json.loads(self.check(FINDING, "--model", "list-append", "--isolation", "snapshot-isolation", "--json", path))
+        self.assertEqual((shown["strongest"], shown["first_bad"]["line"]), (["consistent-view"], 4))
+
     def test_snapshots_have_their_witness(self):
         """Write skew has no serial order: that it passes could rest on nothing."""
         done = [(0, "[:r :x nil] [:w :y 1]"), (1, "[:r :y nil] [:w :x 1]")]
@@ -1303,6 +1311,10 @@ class Histories(Contract):
                                           for type_ in ("invoke", "ok") for process, value in done])
         shown = json.loads(self.check(0, "--model", "rw-register", "--isolation", "snapshot-isolation", "--json", path))
         self.assertEqual((shown["witness"], shown["strongest"]), ([0, 1, 0, 1], ["strong-snapshot-isolation"]))
+        shown = json.loads(self.check(FINDING, "--model", "rw-register", "--isolation", "snapshot-isolation", "--budget", 1,
+                                      "--json", path))
+        self.assertEqual(shown["verdict"], "unknown")
+        self.assertFalse([name for name in shown["strongest"] if "snapshot" in name], "named although the search gave up")
 
     def test_what_was_not_understood_does_not_pass(self):
         """With every line skipped, nothing is left that could be illegal."""

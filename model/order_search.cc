@@ -86,8 +86,9 @@ class Search {
   };
   struct Goal {
     std::uint32_t member = 0;
-    bool commit = true;  // or its snapshot
-    Pair given{};        // the goal below needs it if these came in this order; nobody: in any case
+    bool commit = true;        // or its snapshot
+    Pair given{};              // the goal below needs it if these came in this order; nobody: in any case
+    std::size_t looks_at = 0;  // which of its conditions was last found unmet
   };
   // Why something cannot be.
   struct Causes {
@@ -120,18 +121,25 @@ class Search {
       }
       if (history_[each].fate == Fate::committed) count(each);
     }
-    for (std::size_t at = 0; at < all_.members.size(); ++at) {  // grows
+    std::vector<std::pair<std::uint32_t, std::uint32_t>> reads, updates;  // who, and which version
+    for (std::size_t at = 0; at < all_.members.size(); ++at) {            // grows
       const std::uint32_t each = all_.members[at];
       const Outside outside = outside_of(history_[each]);
       bool possible = outside.consistent;
       for (const auto& [key, value] : outside.seen) {
         const auto version = named.find({key, value});
         possible = possible && version != named.end();
-        if (possible) add_read(each, version->second);
+        if (!possible) break;
+        (outside.left.contains(key) ? updates : reads).emplace_back(each, version->second);
+        if (versions_[version->second].writer != kNoMember) count(versions_[version->second].writer);
       }
       if (possible) continue;
       found_.contradictory = {each};
       return false;
+    }
+    // Who overwrites what it read does not wait for itself: in front of other readers it would keep them from being done.
+    for (const auto* all : {&reads, &updates}) {
+      for (const auto& [reader, version] : *all) add_read(reader, version);
     }
     sort_by_returns();
     return true;
@@ -145,7 +153,6 @@ class Search {
     std::vector<std::uint32_t>& readers = versions_[version].readers.members;
     members_[reader].reads.push_back({version, readers.size()});
     readers.push_back(reader);
-    if (versions_[version].writer != kNoMember) count(versions_[version].writer);
   }
 
   std::uint64_t returned(std::uint32_t each) const {
@@ -179,55 +186,64 @@ class Search {
     return kNoMember;
   }
 
-  bool pending(std::uint32_t each) const { return each != kNoMember && !members_[each].committed; }
+  // Conditions of its snapshot: time, each read, each choice, each write.
+  static std::size_t conditions_of_snapshot(const Member& member) {
+    return 1 + member.reads.size() + member.choices.size() + member.writes.size();
+  }
 
-  std::optional<Goal> before_snapshot(std::uint32_t each) {
+  std::optional<Goal> before_snapshot(std::uint32_t each, std::size_t condition) {
     const Member& member = members_[each];
-    if (rules_.kept != Level::plain) {
+    const auto unless_committed = [this](std::uint32_t other, Pair given) {
+      return other == kNoMember || members_[other].committed ? std::nullopt
+                                                             : std::optional(Goal{other, true, given});
+    };
+    if (condition-- == 0) {
+      if (rules_.kept == Level::plain) return std::nullopt;
       const std::uint32_t earlier =
           first_uncommitted(rules_.kept == Level::process ? processes_[member.process] : all_);
-      if (returned(earlier) < history_[each].call) return Goal{earlier};
+      return unless_committed(returned(earlier) < history_[each].call ? earlier : kNoMember, {});
     }
-    for (const Read& read : member.reads) {
-      if (pending(versions_[read.version].writer)) return Goal{versions_[read.version].writer};
-    }
-    for (const std::uint32_t choice : member.choices) {
-      const Pair pair = choices_[choice].pair;
-      if (pending(pair.first)) return Goal{pair.first, true, pair};
-    }
-    for (const Write& write : member.writes) {
-      const std::uint32_t writer = versions_[latest_[write.key]].writer;
-      if (pending(writer)) return Goal{writer, true, {writer, each}};
-    }
-    return std::nullopt;
+    if (condition < member.reads.size())
+      return unless_committed(versions_[member.reads[condition].version].writer, {});
+    condition -= member.reads.size();
+    const std::uint32_t first =
+        condition < member.choices.size()
+            ? choices_[member.choices[condition]].pair.first
+            : versions_[latest_[member.writes[condition - member.choices.size()].key]].writer;
+    return unless_committed(first, {first, each});
   }
 
   // Values are unique, so a version is overwritten once: not before everybody who read it has begun.
-  std::optional<Goal> before_commit(std::uint32_t each) {
-    const Member& member = members_[each];
-    for (const Write& write : member.writes) {
-      Version& version = versions_[member.begun == kNotYet ? latest_[write.key] : write.overwrites];
-      Queue& readers = version.readers;
-      for (std::size_t at = readers.done; at < readers.members.size(); ++at, ++found_.steps) {
-        const std::uint32_t reader = readers.members[at];
-        if (members_[reader].begun != kNotYet) {
-          if (at == readers.done) ++readers.done;
-        } else if (reader != each) {
-          return Goal{reader, !rules_.snapshots, {version.writer, each}};
-        }
+  std::optional<Goal> before_commit(std::uint32_t each, const Write& write) {
+    Version& version = versions_[members_[each].begun == kNotYet ? latest_[write.key] : write.overwrites];
+    Queue& readers = version.readers;
+    for (std::size_t at = readers.done; at < readers.members.size(); ++at, ++found_.steps) {
+      const std::uint32_t reader = readers.members[at];
+      if (members_[reader].begun != kNotYet) {
+        if (at == readers.done) ++readers.done;
+      } else if (reader != each) {
+        return Goal{reader, !rules_.snapshots, {version.writer, each}};
       }
     }
     return std::nullopt;
   }
 
-  std::optional<Goal> before(const Goal& goal) {
+  // Once round all its conditions, from where it stood: what is done for one may undo another.
+  std::optional<Goal> before(Goal& goal) {
     const Member& member = members_[goal.member];
-    found_.steps += 1 + member.reads.size() + member.writes.size() + member.choices.size();
-    if (!goal.commit) return before_snapshot(goal.member);
-    if (member.begun != kNotYet) return before_commit(goal.member);
-    if (rules_.snapshots) return Goal{goal.member, false};
-    const std::optional<Goal> first = before_snapshot(goal.member);
-    return first ? first : before_commit(goal.member);
+    const bool begins = member.begun == kNotYet;
+    if (begins && goal.commit && rules_.snapshots) return Goal{goal.member, false};
+    const std::size_t of_snapshot = begins ? conditions_of_snapshot(member) : 0;
+    const std::size_t all = of_snapshot + (goal.commit ? member.writes.size() : 0);
+    for (std::size_t met = 0; met < all; ++met, goal.looks_at = (goal.looks_at + 1) % all) {
+      ++found_.steps;
+      const std::optional<Goal> first =
+          goal.looks_at < of_snapshot
+              ? before_snapshot(goal.member, goal.looks_at)
+              : before_commit(goal.member, member.writes[goal.looks_at - of_snapshot]);
+      if (first) return first;
+    }
+    return std::nullopt;
   }
 
   // ---- the order so far
@@ -320,11 +336,11 @@ class Search {
 
   bool& wanted(const Goal& goal) { return members_[goal.member].wanted[goal.commit ? 1 : 0]; }
 
-  // Commits it, behind all that it needs; or gives the cycle that is in the way.
+  // Commits it, behind all that it needs; or gives the cycle that is in the way. Or the budget is spent.
   std::vector<Goal> commit(std::uint32_t each) {
     goals_.assign(1, Goal{each});
     wanted(goals_.back()) = true;
-    while (!goals_.empty()) {
+    while (!goals_.empty() && found_.steps <= steps_max_) {
       const std::optional<Goal> first = before(goals_.back());
       if (!first) {
         reach(goals_.back());
@@ -383,6 +399,35 @@ std::optional<OrderRules> order_rules_of(Isolation model) {
 OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules,
                        std::uint64_t steps_max) {
   return Search(history, rules, steps_max).run();
+}
+
+std::vector<ClientTransaction> as_registers(std::span<const ClientTransaction> lists) {
+  using List = std::span<const std::uint64_t>;
+  const auto last_of = [](List list) { return list.last(std::min<std::size_t>(list.size(), 1)); };
+  std::map<std::uint64_t, List> longest;  // by key
+  for (const ClientTransaction& transaction : lists) {
+    for (const Access& access : transaction.accesses) {
+      if (access.verb == Access::Verb::write || !access.known) continue;
+      REEL_CHECK(transaction.fate == Fate::committed);
+      if (access.seen.size() > longest[access.key].size()) longest[access.key] = access.seen;
+    }
+  }
+  std::map<std::pair<std::uint64_t, std::uint64_t>, List> before;  // by key and element
+  for (const auto& [key, list] : longest) {
+    for (std::size_t at = 0; at < list.size(); ++at) before[{key, list[at]}] = last_of(list.first(at));
+  }
+  std::vector<ClientTransaction> registers(lists.begin(), lists.end());
+  for (ClientTransaction& transaction : registers) {
+    for (Access access : std::exchange(transaction.accesses, {})) {
+      const auto read =
+          access.verb == Access::Verb::write ? before.find({access.key, access.value}) : before.end();
+      if (read != before.end())
+        transaction.accesses.push_back({Access::Verb::read, true, access.key, 0, read->second});
+      access.seen = last_of(access.seen);
+      transaction.accesses.push_back(access);
+    }
+  }
+  return registers;
 }
 
 }  // namespace reel::model

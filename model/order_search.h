@@ -49,4 +49,9 @@ struct OrderSearch {
 [[nodiscard]] OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules,
                                      std::uint64_t steps_max);
 
+// A history of lists as one of registers that has the same orders: a list is its last element, and who appended something that was
+// read has read what stands before it. Requires that check_transactions() finds nothing against snapshot isolation, and that only
+// reads of committed transactions are known. Refers to the same lists. O(n log n).
+[[nodiscard]] std::vector<ClientTransaction> as_registers(std::span<const ClientTransaction> lists);
+
 }  // namespace reel::model

@@ -37,6 +37,10 @@ std::vector<Isolation> extremes(const std::vector<Isolation>& of, bool weakest) 
   return result;
 }
 
+bool implies_any(Isolation model, const std::vector<Isolation>& of) {
+  return std::ranges::any_of(of, [model](Isolation each) { return implies(model, each); });
+}
+
 template <class Wanted>
 std::vector<Isolation> models(const Wanted& wanted) {
   std::vector<Isolation> result;
@@ -49,9 +53,11 @@ std::vector<Isolation> models(const Wanted& wanted) {
 }  // namespace
 
 bool TransactionReport::violates(Isolation model) const {
-  return (found & forbidden_by(model)) != 0 ||
-         std::any_of(refuted.begin(), refuted.end(),
-                     [model](Isolation each) { return implies(model, each); });
+  return (found & forbidden_by(model)) != 0 || implies_any(model, refuted);
+}
+
+bool TransactionReport::satisfies(Isolation model) const {
+  return !violates(model) && (undecided & forbidden_by(model)) == 0 && !implies_any(model, unproven);
 }
 
 std::vector<Isolation> TransactionReport::strongest() const {
@@ -135,7 +141,8 @@ std::optional<std::string> check_serial_order(std::span<const ClientTransaction>
 }
 
 std::optional<std::string> check_snapshot_order(std::span<const ClientTransaction> history,
-                                                std::span<const std::uint32_t> order, Level kept) {
+                                                std::span<const std::uint32_t> order, DataType type,
+                                                Level kept) {
   using Values = std::map<std::uint64_t, std::vector<std::uint64_t>>;  // by key
   Values state;
   std::map<std::uint32_t, Values> running;              // what each will leave
@@ -164,7 +171,9 @@ std::optional<std::string> check_snapshot_order(std::span<const ClientTransactio
             std::exchange(last_writers.try_emplace(access.key, each).first->second, each);
         if (other != each && !ended[other])
           return name + " overlaps another writer of key " + std::to_string(access.key);
-        own[access.key] = {access.value};
+        std::vector<std::uint64_t>& value = own.try_emplace(access.key, state[access.key]).first->second;
+        if (type == DataType::reg) value.clear();
+        value.push_back(access.value);
       } else if (access.known &&
                  !std::ranges::equal((own.contains(access.key) ? own : state)[access.key], access.seen)) {
         return name + " saw something else in key " + std::to_string(access.key);

@@ -14,7 +14,7 @@
 //   included; else it may be left out. It has no end, so it precedes nobody in real time.
 //
 // - Snapshot isolation of lists: exact if every append was read; two writers of a key whose order nobody saw conflict in
-//   either order, and only one of both is excluded by a cycle.
+//   either order, and only one of both is excluded by a cycle. order_search.h decides the rest.
 //
 // Cost: O(n log n) for n accesses, O(length) for each read of a list: 100,000 transactions in half a second. Memory: some 700
 // bytes a transaction. Cycles, where there are any: dependency_graph.h.
@@ -96,12 +96,13 @@ struct TransactionReport {
   std::uint64_t counted = 0;       // transactions that happened
   std::uint64_t dependencies = 0;  // ww, wr and rw between them
 
-  // For whoever knows more (order_search.h): models that are violated although no anomaly shows it.
-  std::vector<Isolation> refuted;
+  // For whoever knows more (order_search.h): models that are violated although no anomaly shows it, and those on which it
+  // gave up.
+  std::vector<Isolation> refuted, unproven;
 
   [[nodiscard]] bool violates(Isolation model) const;
   // As far as the method goes (above): nothing speaks against it.
-  bool satisfies(Isolation model) const { return !violates(model) && (undecided & forbidden_by(model)) == 0; }
+  [[nodiscard]] bool satisfies(Isolation model) const;
   // The strongest models that are satisfied, and the weakest that are violated: no other of the kind is stronger, or weaker.
   [[nodiscard]] std::vector<Isolation> strongest() const;
   [[nodiscard]] std::vector<Isolation> weakest_violated() const;
@@ -122,10 +123,10 @@ struct TransactionReport {
                                                             std::span<const std::uint32_t> order,
                                                             DataType type = DataType::list,
                                                             Level kept = Level::realtime);
-// Likewise for snapshot isolation of registers. Each transaction stands in the order twice: where it reads, and where its writes take
+// Likewise for snapshot isolation. Each transaction stands in the order twice: where it reads, and where its writes take
 // effect. Between the two nobody else's take effect on a key that it writes.
 [[nodiscard]] std::optional<std::string> check_snapshot_order(std::span<const ClientTransaction> history,
                                                               std::span<const std::uint32_t> order,
-                                                              Level kept);
+                                                              DataType type, Level kept);
 
 }  // namespace reel::model

@@ -720,7 +720,7 @@ bool has_order(const std::vector<ClientTransaction>& history, OrderRules rules) 
 
 std::optional<std::string> replay(const History& history, const std::vector<std::uint32_t>& order,
                                   OrderRules rules) {
-  return rules.snapshots ? check_snapshot_order(history.transactions, order, rules.kept)
+  return rules.snapshots ? check_snapshot_order(history.transactions, order, DataType::reg, rules.kept)
                          : check_serial_order(history.transactions, order, DataType::reg, rules.kept);
 }
 
@@ -784,6 +784,29 @@ TEST(TransactionsBruteForce, TheSearchForASerialOrderIsExact) {
 TEST(TransactionsBruteForce, TheSearchForSnapshotsIsExact) {
   // The same; and two writers of a key could overlap.
   for (const Isolation model : kSnapshot) EXPECT_GT(expect_an_exact_search(model, 12'000, 5), 5u);
+}
+
+TEST(TransactionsBruteForce, ListsAsRegistersHaveTheSameSnapshots) {
+  // What a list tells of the order of its appends could be lost on the way, or more be told than it knows.
+  std::uint64_t beyond = 0;
+  for (std::uint64_t seed = 0; seed < 30'000 && !HasFailure(); ++seed) {
+    Draw draw(seed ^ 0x115);
+    History history = Generator(draw, DataType::list, draw_plan(draw, 4)).run();
+    for (ClientTransaction& transaction : history.transactions) {
+      for (Access& access : transaction.accesses) access.known &= transaction.fate == Fate::committed;
+    }
+    const TransactionReport report = check(history);
+    for (const Level level : {Level::plain, Level::process, Level::realtime}) {
+      if (report.violates(kSnapshot[static_cast<std::size_t>(level)])) continue;
+      const OrderSearch found = find_order(as_registers(history.transactions), {true, level}, 1'000'000);
+      const bool legal = found.verdict == Verdict::ok;
+      beyond += legal ? 0 : 1;
+      EXPECT_TRUE(legal ? !check_snapshot_order(history.transactions, found.order, DataType::list, level)
+                        : !(Judge{history.transactions, DataType::list, level}.snapshot_isolated()))
+          << "seed " << seed << ": " << text_of(history, report);
+    }
+  }
+  EXPECT_GT(beyond, 5u);
 }
 
 TEST(TransactionsBruteForce, AssumptionsAccuseOnlyWhoBreaksThem) {
@@ -896,7 +919,7 @@ TEST(Transactions, WrongSnapshotsAreRefused) {
   h.add(4, 0, 30, {h.write(3, 2)}, Fate::aborted);
   h.add(1, 25, 30, {});
   const auto wrong = [&h](std::vector<std::uint32_t> order, Level kept = Level::plain) {
-    return check_snapshot_order(h.transactions, order, kept).has_value();
+    return check_snapshot_order(h.transactions, order, DataType::reg, kept).has_value();
   };
   EXPECT_FALSE(wrong({0, 1, 0, 2, 1, 2, 4, 4}, Level::realtime));
   EXPECT_TRUE(wrong({0, 0, 1, 1, 2, 2, 4, 4}));        // saw something else
@@ -919,6 +942,24 @@ TEST(Transactions, AnOrderOfManyRegistersIsFoundInLinearTime) {
     const OrderSearch found = find_order(history.transactions, {snapshots}, 100 * plan.transactions);
     EXPECT_EQ(found.verdict, Verdict::ok);
     EXPECT_EQ(replay(history, found.order, {snapshots}), std::nullopt);
+  }
+}
+
+TEST(Transactions, WhatWasLookedAtIsNotLookedAtAgainAndAgain) {
+  // Whoever waits for many could begin anew after each of them: the readers of what it overwrites, the writers of what it reads.
+  History hot, wide;
+  hot.add({hot.read(1, {}), hot.write(1, 1)});
+  std::vector<Access> all;
+  for (std::uint64_t each = 0; each < 4'000; ++each) {
+    hot.add({hot.read(1, {})});
+    wide.add({wide.write(each, 1)}, Fate::unknown);
+    all.push_back(wide.read(each, {1}));
+  }
+  wide.add(all);
+  for (const bool snapshots : {false, true}) {
+    EXPECT_EQ(find_order(hot.transactions, {snapshots}, 50'000).verdict, Verdict::ok);
+    EXPECT_EQ(find_order(wide.transactions, {snapshots}, 50'000).verdict, Verdict::ok);
+    EXPECT_LT(find_order(wide.transactions, {snapshots}, 100).steps, 200u);
   }
 }
 

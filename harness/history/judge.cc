@@ -175,6 +175,18 @@ std::string no_order_explains(const std::vector<std::uint32_t>& transactions) {
   return text + " and " + std::to_string(transactions.size() - kContradictoryShown) + " more";
 }
 
+// What a search has to decide of this model, against which nothing was found; nothing: there is none for it, or cycles say all.
+std::optional<model::OrderRules> left_to_search(model::Isolation model, model::DataType type) {
+  const auto rules = model::order_rules_of(model);
+  return rules && (rules->snapshots || type == model::DataType::reg) ? rules : std::nullopt;
+}
+
+model::OrderSearch search(std::span<const model::ClientTransaction> history, model::OrderRules rules,
+                          const model::TransactionCheckOptions& options) {
+  if (options.type == model::DataType::reg) return model::find_order(history, rules, options.steps_max);
+  return model::find_order(model::as_registers(history), rules, options.steps_max);
+}
+
 // What is wrong with it, as a name or a few words; nothing: it is legal, or nobody knows.
 std::optional<std::string> what_is_wrong(std::span<const model::ClientTransaction> history,
                                          model::Isolation wanted,
@@ -182,9 +194,9 @@ std::optional<std::string> what_is_wrong(std::span<const model::ClientTransactio
   const auto report = model::check_transactions(history, options);
   if (!report) return std::nullopt;
   if (const model::AnomalyReport* worst = report->worst(wanted)) return model::name_of(worst->anomaly);
-  const auto rules = model::order_rules_of(wanted);
-  if (options.type == model::DataType::list || !rules) return std::nullopt;
-  const model::OrderSearch found = model::find_order(history, *rules, options.steps_max);
+  const auto rules = left_to_search(wanted, options.type);
+  if (!rules) return std::nullopt;
+  const model::OrderSearch found = search(history, *rules, options);
   if (found.verdict != Verdict::illegal) return std::nullopt;
   return no_order_explains(found.contradictory);
 }
@@ -253,26 +265,32 @@ void take_witness(std::vector<std::uint32_t> order, const std::optional<std::str
   if (!complaint) judgement.witness = std::move(order);
 }
 
-// Registers: the search decides what inference left open, from the strongest model on; an order for one will do for all that it
+// The search decides what inference left open, from the strongest model on; an order for one will do for all that it
 // implies. Of use even if the verdict is known: no model may be named as satisfied where the search knows better.
 // Gives the model by which the history is illegal, if it is: the wanted one, or a weaker one where that was not decided.
 model::Isolation search_orders(std::span<const model::ClientTransaction> history, model::Isolation wanted,
-                               std::uint64_t steps_max, TransactionJudgement& judgement) {
+                               const model::TransactionCheckOptions& options,
+                               TransactionJudgement& judgement) {
   model::Isolation decisive = wanted;
   std::vector<model::Isolation> proven;
   for (std::size_t number = model::kIsolations; number-- > 0;) {
     const auto each = static_cast<model::Isolation>(number);
-    const auto rules = model::order_rules_of(each);
+    const auto rules = left_to_search(each, options.type);
     const auto implies_it = [each](model::Isolation other) { return model::implies(other, each); };
-    if (!rules || judgement.report.violates(each) || std::ranges::any_of(proven, implies_it)) continue;
-    const model::OrderSearch found = model::find_order(history, *rules, steps_max);
+    if (judgement.report.violates(each) || std::ranges::any_of(proven, implies_it)) continue;
+    if (!rules) {
+      if (model::order_rules_of(each) && judgement.report.satisfies(each)) proven.push_back(each);
+      continue;
+    }
+    const model::OrderSearch found = search(history, *rules, options);
     if (found.verdict == Verdict::ok) {
       proven.push_back(each);
+      judgement.report.undecided &= ~model::forbidden_by(each);
       if (!model::implies(each, wanted) || !judgement.witness.empty()) continue;
       take_witness(found.order,
                    rules->snapshots
-                       ? model::check_snapshot_order(history, found.order, rules->kept)
-                       : model::check_serial_order(history, found.order, model::DataType::reg, rules->kept),
+                       ? model::check_snapshot_order(history, found.order, options.type, rules->kept)
+                       : model::check_serial_order(history, found.order, options.type, rules->kept),
                    judgement);
     } else if (found.verdict == Verdict::illegal) {
       judgement.report.refuted.push_back(each);
@@ -281,9 +299,12 @@ model::Isolation search_orders(std::span<const model::ClientTransaction> history
       judgement.verdict = Verdict::illegal;
       judgement.why_unknown.clear();
       judgement.why_illegal = no_order_explains(found.contradictory);
-    } else if (each == wanted) {
+    } else {
+      judgement.report.unproven.push_back(each);
+      if (each != wanted) continue;
       judgement.verdict = Verdict::unknown;
-      judgement.why_unknown = "nothing speaks against it, and the budget of " + std::to_string(steps_max) +
+      judgement.why_unknown = "nothing speaks against it, and the budget of " +
+                              std::to_string(options.steps_max) +
                               " steps was spent before an order was found";
     }
   }
@@ -311,11 +332,9 @@ std::expected<TransactionJudgement, std::string> judge(const TransactionHistory&
   } else if (options.type == model::DataType::list && judgement.report.found == 0) {
     const std::vector<std::uint32_t>& order = judgement.report.order;
     take_witness(order, model::check_serial_order(history.transactions(), order), judgement);
+    return judgement;
   }
-  const model::Isolation decisive =
-      options.type == model::DataType::reg
-          ? search_orders(history.transactions(), wanted, options.steps_max, judgement)
-          : wanted;
+  const model::Isolation decisive = search_orders(history.transactions(), wanted, options, judgement);
   if (judgement.verdict == Verdict::illegal) find_first_bad(history, decisive, options, judgement);
   return judgement;
 }

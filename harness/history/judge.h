@@ -64,7 +64,7 @@ struct TransactionJudgement {
   std::vector<std::uint32_t> witness;
 };
 
-// Illegal if it shows what `wanted` forbids; and of registers, where `wanted` is serializability or snapshot isolation, if no
+// Illegal if it shows what `wanted` forbids; and, where `wanted` is serializability or snapshot isolation, if no
 // order explains it (model/order_search.h). A sentence if it is no history for the checker (model/transactions.h).
 [[nodiscard]] std::expected<TransactionJudgement, std::string> judge(const TransactionHistory& history,
                                                                      model::Isolation wanted,
