@@ -263,6 +263,17 @@ class FailingDisks(Days):
         self.check_next_life(self.follower, "sync|tables")
         self.assertEqual(list(self.directory.glob("*.life-*")), [], "its directory was made anew")
 
+    def test_files_that_cannot_be_listed(self):
+        """What the disk could not tell of for a moment could count as lost, and the node give up all that lies there."""
+        self.cluster.be(self.follower, "sync-error")
+        self.wait_for_words(self.follower, "; it starts again in 1 s\n")
+        self.cluster.be(self.follower, "stat-error")
+        self.wait_for_words(self.follower, r"stopped: the data directory fails \(list: I/O error\).*; it starts again in ")
+        self.cluster.be(self.follower, "")
+        self.wait_until_well()
+        self.check_next_life(self.follower, "sync|tables|list")
+        self.assertEqual(list(self.directory.glob("*.life-*")), [], "its directory was made anew")
+
     def test_transfers_that_end_early(self):
         """A part could be taken for the whole, or many parts for a failure."""
         for node in self.cluster.nodes:

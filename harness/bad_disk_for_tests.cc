@@ -6,9 +6,11 @@
 //   short        a transfer moves one sector
 //   full         no space is left for new files
 //   write-error, sync-error, read-error  the device says no
+//   stat-error   it cannot tell what the files of the journal are
 //   read-only    as a file system that was mounted so after an error
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -113,6 +115,11 @@ int openat(int directory, const char* path, int flags, ...) {
   va_end(more);
   if ((flags & O_ACCMODE) != O_RDONLY && condition() == "read-only") return refuse(EROFS);
   return next("openat", &::openat)(directory, path, flags, mode);
+}
+
+int fstatat(int directory, const char* path, struct stat* status, int flags) noexcept {
+  if (std::string_view(path).starts_with("journal") && word() == "stat-error") return refuse(EIO);
+  return next("fstatat", &::fstatat)(directory, path, status, flags);
 }
 
 int renameat(int from, const char* name, int to, const char* new_name) noexcept {

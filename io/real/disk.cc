@@ -62,7 +62,8 @@ bool has_room(int directory, std::uint64_t bytes) {
 // The kernel splits no sector of an aligned write, but a file system may stop anywhere.
 std::uint64_t whole_sectors(std::uint64_t bytes) { return bytes / io::kSectorBytes * io::kSectorBytes; }
 
-// The files of a directory, in order of name. Things that are not regular files are not ours.
+// The files of a directory, in order of name: all or an error, for what is not listed counts as lost. So a symbolic link is
+// listed, too, and refused when it is opened. Other things that are not regular files are not ours.
 int list_files(int directory, std::vector<io::FileEntry>& files) {
   const int copy = ::openat(directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (copy < 0) return errno;
@@ -75,8 +76,12 @@ int list_files(int directory, std::vector<io::FileEntry>& files) {
   for (errno = 0; const dirent* entry = ::readdir(stream); errno = 0) {
     struct stat status{};
     if (std::strcmp(entry->d_name, kLockName) == 0) continue;
-    if (::fstatat(directory, entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) continue;  // gone meanwhile
-    if (S_ISREG(status.st_mode)) files.push_back({entry->d_name, static_cast<std::uint64_t>(status.st_size)});
+    if (::fstatat(directory, entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) {
+      if (errno == ENOENT) continue;  // gone meanwhile
+      break;
+    }
+    if (S_ISREG(status.st_mode) || S_ISLNK(status.st_mode))
+      files.push_back({entry->d_name, static_cast<std::uint64_t>(status.st_size)});
   }
   const int error = errno;
   ::closedir(stream);
@@ -369,6 +374,8 @@ void RealDisk::begin_open(Operation& operation) {
           result.error = EISDIR;
         } else {
           result.size = static_cast<std::uint64_t>(status.st_size);
+          // After a failed sync Linux may keep pages that the device never got, and call them clean (Rebello et al., ATC 2020).
+          if ((flags & O_DIRECT) == 0) (void)::posix_fadvise(result.descriptor, 0, 0, POSIX_FADV_DONTNEED);
         }
       },
       [this](Operation& op, NameResult& result) { opened(op, result); });
