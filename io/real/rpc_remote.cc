@@ -49,7 +49,7 @@ struct PartitionObjects {
   kj::Maybe<schema::Partition::Client> writer;
   kj::Maybe<schema::Reader::Client> reader;
   // Why the node refused an object; calls on it only say that they failed.
-  std::optional<CallError> refusal;
+  std::optional<CallError> writer_refusal, reader_refusal;
   kj::Promise<void> asking_writer = nullptr;
   kj::Promise<void> asking_reader = nullptr;
 };
@@ -183,8 +183,10 @@ class RpcRemote::Target final : private Outlet {
   schema::Reader::Client reader(GroupId group);
   schema::Admin::Client admin();
   void answer(io::CallId id, ReadReply reply);
-  void no_answer(io::CallId id, GroupId group, kj::Exception&& exception);
-  void no_admin(io::CallId id, kj::Exception&& exception);
+  // `refusal`: of the object that was called.
+  void no_answer(io::CallId id, kj::Exception&& exception, const std::optional<CallError>& refusal = {});
+  void no_writer(io::CallId id, GroupId group, kj::Exception&& exception);
+  void no_reader(io::CallId id, GroupId group, kj::Exception&& exception);
 
   RpcRemote& remote_;
   Transport& transport_;
@@ -388,7 +390,7 @@ void RpcRemote::Target::send_collected() {
   together.answer = request.send()
                         .then([this, number, calls](auto&& results) { take_answers(number, calls, results); },
                               [this, number, calls, group](kj::Exception&& exception) {
-                                for (const io::CallId id : calls) no_answer(id, group, kj::cp(exception));
+                                for (const io::CallId id : calls) no_writer(id, group, kj::cp(exception));
                                 end_together(number);
                               })
                         .eagerlyEvaluate(nullptr);
@@ -431,7 +433,7 @@ schema::Partition::Client RpcRemote::Target::writer(GroupId group) {
   schema::Partition::Client client = promise.getPartition();
   objects.asking_writer = promise
                               .then([&objects](auto&& answer) {
-                                if (answer.hasError()) objects.refusal = read(answer.getError());
+                                if (answer.hasError()) objects.writer_refusal = read(answer.getError());
                               })
                               .eagerlyEvaluate([](kj::Exception&&) {});
   objects.writer = client;
@@ -447,7 +449,7 @@ schema::Reader::Client RpcRemote::Target::reader(GroupId group) {
   schema::Reader::Client client = promise.getReader();
   objects.asking_reader = promise
                               .then([&objects](auto&& answer) {
-                                if (answer.hasError()) objects.refusal = read(answer.getError());
+                                if (answer.hasError()) objects.reader_refusal = read(answer.getError());
                               })
                               .eagerlyEvaluate([](kj::Exception&&) {});
   objects.reader = client;
@@ -460,7 +462,7 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const AppendCall& call)
   write(request.initBatch(), call);
   return request.send().then(
       [this, id](auto&& results) { answer(id, read(results)); },
-      [this, id, group = call.group](kj::Exception&& exception) { no_answer(id, group, kj::mv(exception)); });
+      [this, id, group = call.group](kj::Exception&& exception) { no_writer(id, group, kj::mv(exception)); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const FeedCall& call) {
@@ -470,7 +472,7 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const FeedCall& call) {
       [this, id, memory = connection_->stream().memory()](auto&& results) {
         answer(id, read(results, *memory));
       },
-      [this, id, group = call.group](kj::Exception&& exception) { no_answer(id, group, kj::mv(exception)); });
+      [this, id, group = call.group](kj::Exception&& exception) { no_reader(id, group, kj::mv(exception)); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const HighWaterCall& call) {
@@ -478,13 +480,13 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const HighWaterCall& ca
   request.setLinearizable(call.linearizable);
   return request.send().then(
       [this, id](auto&& results) { answer(id, read(results)); },
-      [this, id, group = call.group](kj::Exception&& exception) { no_answer(id, group, kj::mv(exception)); });
+      [this, id, group = call.group](kj::Exception&& exception) { no_reader(id, group, kj::mv(exception)); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const StatusCall&) {
   return session().statusRequest().send().then(
       [this, id](auto&& results) { answer(id, read(results)); },
-      [this, id](kj::Exception&& exception) { no_answer(id, GroupId(0), kj::mv(exception)); });
+      [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception)); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const ResolveCall& call) {
@@ -492,7 +494,7 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const ResolveCall& call
   write(request, call);
   return request.send().then(
       [this, id](auto&& results) { answer(id, read(results)); },
-      [this, id, group = call.group](kj::Exception&& exception) { no_answer(id, group, kj::mv(exception)); });
+      [this, id, group = call.group](kj::Exception&& exception) { no_writer(id, group, kj::mv(exception)); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const TransactionCall& call) {
@@ -502,7 +504,7 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const TransactionCall& 
       [this, id, memory = connection_->stream().memory()](auto&& results) {
         answer(id, read(results, *memory));
       },
-      [this, id, group = call.group](kj::Exception&& exception) { no_answer(id, group, kj::mv(exception)); });
+      [this, id, group = call.group](kj::Exception&& exception) { no_reader(id, group, kj::mv(exception)); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const QueryCall& call) {
@@ -512,7 +514,7 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const QueryCall& call) 
       [this, id, memory = connection_->stream().memory()](auto&& results) {
         answer(id, read(results, *memory));
       },
-      [this, id, group = call.group](kj::Exception&& exception) { no_answer(id, group, kj::mv(exception)); });
+      [this, id, group = call.group](kj::Exception&& exception) { no_reader(id, group, kj::mv(exception)); });
 }
 
 schema::Admin::Client RpcRemote::Target::admin() {
@@ -531,15 +533,17 @@ schema::Admin::Client RpcRemote::Target::admin() {
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const CreatePartitionsCall& call) {
   auto request = admin().createPartitionsRequest();
   request.setTotal(call.total);
-  return request.send().then([this, id](auto&& results) { answer(id, read(results)); },
-                             [this, id](kj::Exception&& exception) { no_admin(id, kj::mv(exception)); });
+  return request.send().then(
+      [this, id](auto&& results) { answer(id, read(results)); },
+      [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception), admin_.refusal); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const MarkForcedCall& call) {
   auto request = admin().markForcedRequest();
   request.setTime(call.at_s);
-  return request.send().then([this, id](auto&& results) { answer(id, read(results)); },
-                             [this, id](kj::Exception&& exception) { no_admin(id, kj::mv(exception)); });
+  return request.send().then(
+      [this, id](auto&& results) { answer(id, read(results)); },
+      [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception), admin_.refusal); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const RemoveReaderGroupCall& call) {
@@ -550,7 +554,7 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const RemoveReaderGroup
         if (results.hasError()) return answer(id, ClientReply(read(results.getError())));
         answer(id, ClientReply(ReaderGroupsResult{}));
       },
-      [this, id](kj::Exception&& exception) { no_admin(id, kj::mv(exception)); });
+      [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception), admin_.refusal); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const TransferCall& call) {
@@ -562,7 +566,7 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const TransferCall& cal
         if (results.hasError()) return answer(id, ClientReply(read(results.getError())));
         answer(id, ClientReply(TransferResult{}));
       },
-      [this, id](kj::Exception&& exception) { no_admin(id, kj::mv(exception)); });
+      [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception), admin_.refusal); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const PauseCommitsCall& call) {
@@ -574,15 +578,16 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const PauseCommitsCall&
         if (results.hasError()) return answer(id, ClientReply(read(results.getError())));
         answer(id, ClientReply(PauseCommitsResult{duration_of(results.getLeftNs())}));
       },
-      [this, id](kj::Exception&& exception) { no_admin(id, kj::mv(exception)); });
+      [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception), admin_.refusal); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const RetentionCall& call) {
   const auto finish = [this, id](auto request, const RetentionCall& wanted) {
     request.setAll(wanted.group == GroupId());
     if (wanted.group != GroupId()) request.setPartition(partition_of(wanted.group));
-    return request.send().then([this, id](auto&& results) { answer(id, read(results)); },
-                               [this, id](kj::Exception&& exception) { no_admin(id, kj::mv(exception)); });
+    return request.send().then(
+        [this, id](auto&& results) { answer(id, read(results)); },
+        [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception), admin_.refusal); });
   };
   if (!call.limits) return finish(admin().retentionRequest(), call);
   auto request = admin().limitHistoryRequest();
@@ -595,30 +600,23 @@ kj::Promise<void> RpcRemote::Target::send(io::CallId id, const RestoreCall& call
   for (const Bytes& entry : call.entries) words += entry.size() / sizeof(capnp::word) + 2;
   auto request = admin().restoreRequest(capnp::MessageSize{words, 0});
   write(request, call);
-  return request.send().then([this, id](auto&& results) { answer(id, read(results)); },
-                             [this, id](kj::Exception&& exception) { no_admin(id, kj::mv(exception)); });
+  return request.send().then(
+      [this, id](auto&& results) { answer(id, read(results)); },
+      [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception), admin_.refusal); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const ReaderGroupCall& call) {
   auto request = session().readerGroupRequest();
   write(request.initReport(), call);
-  return request.send().then(
-      [this, id](auto&& results) { answer(id, read(results)); },
-      [this, id](kj::Exception&& exception) { no_answer(id, GroupId(0), kj::mv(exception)); });
+  return request.send().then([this, id](auto&& results) { answer(id, read(results)); },
+                             [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception)); });
 }
 
 kj::Promise<void> RpcRemote::Target::send(io::CallId id, const ReaderGroupsCall& call) {
   auto request = session().readerGroupsRequest();
   request.setName(capnp::Text::Reader(call.name.c_str(), call.name.size()));
-  return request.send().then(
-      [this, id](auto&& results) { answer(id, read(results)); },
-      [this, id](kj::Exception&& exception) { no_answer(id, GroupId(0), kj::mv(exception)); });
-}
-
-void RpcRemote::Target::no_admin(io::CallId id, kj::Exception&& exception) {
-  if (!admin_.refusal) return no_answer(id, GroupId(0), kj::mv(exception));
-  transport_.note_activity();
-  remote_.finish(id, wire::parcel(ClientReply(*admin_.refusal)));
+  return request.send().then([this, id](auto&& results) { answer(id, read(results)); },
+                             [this, id](kj::Exception&& exception) { no_answer(id, kj::mv(exception)); });
 }
 
 void RpcRemote::Target::answer(io::CallId id, ReadReply reply) {
@@ -628,12 +626,22 @@ void RpcRemote::Target::answer(io::CallId id, ReadReply reply) {
   remote_.finish(id, {});
 }
 
-void RpcRemote::Target::no_answer(io::CallId id, GroupId group, kj::Exception&& exception) {
-  transport_.note_activity();
+void RpcRemote::Target::no_writer(io::CallId id, GroupId group, kj::Exception&& exception) {
   const auto objects = partitions_.find(group);
-  if (objects != partitions_.end() && objects->second.refusal) {
-    return remote_.finish(id, wire::parcel(ClientReply(*objects->second.refusal)));
-  }
+  no_answer(id, kj::mv(exception),
+            objects == partitions_.end() ? std::nullopt : objects->second.writer_refusal);
+}
+
+void RpcRemote::Target::no_reader(io::CallId id, GroupId group, kj::Exception&& exception) {
+  const auto objects = partitions_.find(group);
+  no_answer(id, kj::mv(exception),
+            objects == partitions_.end() ? std::nullopt : objects->second.reader_refusal);
+}
+
+void RpcRemote::Target::no_answer(io::CallId id, kj::Exception&& exception,
+                                  const std::optional<CallError>& refusal) {
+  transport_.note_activity();
+  if (refusal) return remote_.finish(id, wire::parcel(ClientReply(*refusal)));
   if (exception.getType() == kj::Exception::Type::DISCONNECTED && session_ != nullptr &&
       !std::exchange(broken_, true)) {
     breaker_->fulfill();

@@ -118,6 +118,20 @@ TEST_F(Rpc, RightsFollowTheToken) {
   EXPECT_GE(holder.transportRequest().send().wait(loop.wait_scope()).getCounters().getLogins(), 3u);
 }
 
+TEST_F(Rpc, ARefusedAppendSaysNothingOfReads) {
+  // A reader that is told `unauthorized` ends for good; one whose node has gone asks another.
+  serve(server_options(NodeId(1)));
+  host.service = nullptr;
+  RpcRemote& calls = remote("reader");
+  calls.call(NodeId(1), io::CallId(1), wire::parcel(wire::sample_call(1, 0)));
+  const GroupId group = std::get<AppendCall>(wire::sample_call(1, 0)).group;
+  calls.call(NodeId(1), io::CallId(2), wire::parcel(ClientCall(HighWaterCall{group, false})));
+  ASSERT_TRUE(until([&] { return client.replies.size() == 1 && host.calls.size() == 1; }));
+  server.reset();
+  ASSERT_TRUE(until([&] { return client.replies.size() + client.failed.size() == 2; }));
+  EXPECT_EQ(client.failed.size(), 1u);
+}
+
 TEST_F(Rpc, AReaderObjectCannotAppend) {
   // Whoever is handed a reader must not be able to turn it into a partition.
   serve(server_options(NodeId(1)));
