@@ -102,6 +102,8 @@ class Disk {
   void set_faults(const DiskFaults& faults);
   // disk.eio, disk.short, disk.sync_error: the next operation that can meet it does.
   void fail_next(FaultKind kind);
+  // disk.eio of a list, open, create, rename or remove, after so many others. It has no effect.
+  void fail_of_names(std::uint32_t after);
   // No operation fails any more because of what was ordered before. Damage stays.
   void end_failures();
   // Of sectors at rest. Each requires settled().
@@ -286,7 +288,8 @@ class Disk {
   io::Instant busy_until_;
   DiskFaults faults_;
   std::bitset<kFaultKinds> next_;  // what the next operation meets
-  bool troubled_ = false;          // anything of the two is on
+  std::optional<std::uint32_t> names_before_failure_;
+  bool troubled_ = false;  // anything of the three is on
   std::optional<Misread> misread_;
   struct ImageFile {
     std::string name;

@@ -20,6 +20,11 @@ bool changes_something(io::DiskVerb verb) {
          verb == io::DiskVerb::sync || verb == io::DiskVerb::sync_directory || verb == io::DiskVerb::rename;
 }
 
+bool is_of_names(io::DiskVerb verb) {
+  return verb == io::DiskVerb::list || verb == io::DiskVerb::open || verb == io::DiskVerb::create ||
+         verb == io::DiskVerb::rename || verb == io::DiskVerb::remove;
+}
+
 bool is_sync(io::DiskVerb verb) { return verb == io::DiskVerb::sync || verb == io::DiskVerb::sync_directory; }
 
 }  // namespace
@@ -35,7 +40,7 @@ void Disk::fired(FaultKind kind) {
 
 void Disk::set_faults(const DiskFaults& faults) {
   faults_ = faults;
-  troubled_ = next_.any() || faults_.sync_fails || faults_.read_only || faults_.full;
+  troubled_ = next_.any() || names_before_failure_ || faults_.sync_fails || faults_.read_only || faults_.full;
 }
 
 void Disk::fail_next(FaultKind kind) {
@@ -45,7 +50,13 @@ void Disk::fail_next(FaultKind kind) {
   set_faults(faults_);
 }
 
+void Disk::fail_of_names(std::uint32_t after) {
+  names_before_failure_ = after;
+  set_faults(faults_);
+}
+
 void Disk::end_failures() {
+  names_before_failure_.reset();
   next_.reset();
   misread_.reset();
   set_faults({});
@@ -80,6 +91,12 @@ io::DiskStatus Disk::failure_of(const Pending& pending) {
   }
   if (is_sync(verb) && met(FaultKind::disk_sync_error)) return io::DiskStatus::io_error;
   if (moves_bytes(verb) && met(FaultKind::disk_eio)) return io::DiskStatus::io_error;
+  if (names_before_failure_ && is_of_names(verb) && (*names_before_failure_)-- == 0) {
+    names_before_failure_.reset();
+    set_faults(faults_);
+    fired(FaultKind::disk_eio);
+    return io::DiskStatus::io_error;
+  }
   // A write that was cut short: there is no partial success, so it failed, and its beginning may be there.
   if (verb == io::DiskVerb::write && pending.request.length > io::kSectorBytes &&
       met(FaultKind::disk_short)) {

@@ -579,6 +579,11 @@ TEST(Disk, OperationsFailOnceOrAsLongAsTheFaultLasts) {
   EXPECT_EQ(bench.sync().status, DiskStatus::ok) << "not an operation that moves bytes";
   EXPECT_EQ(bench.read(0, 1).status, DiskStatus::io_error);
   EXPECT_EQ(bench.read(0, 1).status, DiskStatus::ok);
+  bench.disk.fail_of_names(1);
+  EXPECT_EQ(bench.run(Bench::request(DiskVerb::list, 0, "")).status, DiskStatus::ok);
+  EXPECT_EQ(bench.read(0, 1).status, DiskStatus::ok);
+  EXPECT_EQ(bench.run(Bench::request(DiskVerb::remove, 1, "a")).status, DiskStatus::io_error);
+  EXPECT_EQ(bench.run(Bench::request(DiskVerb::list, 0, "")).files.size(), 1u);
   bench.disk.fail_next(FaultKind::disk_short);
   EXPECT_EQ(bench.read(0, 1).data.size(), kSectorBytes) << "one sector cannot be shortened";
   const DiskResult cut = bench.read(0, 8);

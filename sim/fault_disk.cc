@@ -39,6 +39,17 @@ std::vector<DiskItem> Faults::items_of(io::NodeId node) const {
   return items;
 }
 
+// Requests about names are few, and would hardly ever be the next: half of the errors wait for one. Neutral: the next.
+void Faults::fail_once(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
+  constexpr std::uint32_t kNamesPassedMax = 12;
+  const ChoiceKey key{Choice::fault_target, place_of(program, 6), 0, strike};
+  const std::uint64_t draw = program.kind == FaultKind::disk_eio
+                                 ? world_.decisions().below(key, std::uint64_t{2} * kNamesPassedMax)
+                                 : 0;
+  if (draw < kNamesPassedMax) return world_.disk(node).fail_next(program.kind);
+  world_.disk(node).fail_of_names(static_cast<std::uint32_t>(draw) - kNamesPassedMax);
+}
+
 // True if the program is one of those.
 bool Faults::strikes_disk(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
   switch (program.kind) {
@@ -49,7 +60,7 @@ bool Faults::strikes_disk(const FaultProgram& program, std::uint64_t strike, io:
     case FaultKind::disk_sync_error:
     case FaultKind::disk_eio:
     case FaultKind::disk_short:
-      if (ledger_.grant({node, LossClass::device, program.kind})) world_.disk(node).fail_next(program.kind);
+      if (ledger_.grant({node, LossClass::device, program.kind})) fail_once(program, strike, node);
       return true;
     case FaultKind::disk_rot:
     case FaultKind::disk_latent:

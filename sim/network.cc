@@ -143,8 +143,10 @@ void Network::break_connection(std::uint32_t machine, std::uint32_t peer, std::u
 }
 
 bool Network::reset(std::uint32_t a, std::uint32_t b) {
+  const bool of_a = lose_calls(a, b);
+  const bool of_b = lose_calls(b, a);
   Pair& broken = pair(a, b);
-  if (!broken.open) return false;
+  if (!broken.open) return of_a || of_b;
   broken.open = false;
   break_connection(a, b, broken.epoch);
   break_connection(b, a, broken.epoch);
@@ -661,6 +663,20 @@ void Network::reply(std::uint32_t from, io::CallId id, io::Parcel body) {
   transmit(EventKind::reply, from, call.client, call.serial, 0, std::move(body));
 }
 
+// False if there were none.
+bool Network::lose_calls(std::uint32_t client, std::uint32_t server) {
+  bool any = false;
+  for (MadeCall& call : machines_[client].made) {
+    if (call.server != server || std::exchange(call.lost, true)) continue;
+    any = true;
+    fail_call(client, call);
+  }
+  for (const TakenCall& call : machines_[server].taken) {
+    if (call.client == client) cancel_taken(server, call);
+  }
+  return any;
+}
+
 // The client learns that the call will not be answered, or it does not: both are drawn.
 void Network::fail_call(std::uint32_t client, const MadeCall& call) {
   io::Duration delay;
@@ -741,7 +757,7 @@ std::optional<io::CallId> Network::close_made(const Event& event) {
   std::vector<MadeCall>& made = machines_[client].made;
   const auto found =
       std::find_if(made.begin(), made.end(), [&](const MadeCall& call) { return call.serial == event.a; });
-  if (found == made.end()) return std::nullopt;
+  if (found == made.end() || (found->lost && event.kind == EventKind::reply)) return std::nullopt;
   const io::CallId id = found->id;
   made.erase(found);
   return id;

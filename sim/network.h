@@ -102,7 +102,8 @@ class Network {
   // Nothing arrives on the link before `until`; then everything does, in order.
   void clog(std::uint32_t from, std::uint32_t to, io::Instant until);
   void unclog(std::uint32_t from, std::uint32_t to);
-  // net.reset: the connection of the pair ends now, with what is in flight. False if there is none.
+  // net.reset: the connection of the pair ends now, with what is in flight, and with the calls between the two, which the
+  // server may have taken. False if there is neither.
   bool reset(std::uint32_t a, std::uint32_t b);
 
   // net.half_open: the connection of the pair ends, and `believer` does not learn of it: what it sends is lost until then,
@@ -145,6 +146,7 @@ class Network {
     io::CallId id;
     std::uint32_t server = 0;
     std::uint64_t serial = 0;  // of the world: what a reply must name
+    bool lost = false;         // with its connection: no reply reaches it
   };
   struct TakenCall {
     io::CallId id;
@@ -209,6 +211,7 @@ class Network {
   bool deliver_reply(Event& event);
   bool deliver_failure(Event& event);
   std::optional<io::CallId> close_made(const Event& event);
+  bool lose_calls(std::uint32_t client, std::uint32_t server);
   void fail_call(std::uint32_t client, const MadeCall& call);
   void cancel_taken(std::uint32_t server, const TakenCall& call);
 

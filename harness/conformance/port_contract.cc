@@ -281,13 +281,14 @@ void calls_to_a_node_that_ends_fail_once(PortWorld& world) {
     client.ports->remote.call(id_of(0), io::CallId(i), ContractHost::call_of(i));
   ASSERT_TRUE(world.run_until([&] { return world.host(0).calls.size() == 10; }, kLimit));
   world.stop(0);
-  (void)world.run_until([&] { return client.failed.size() == 10; }, io::seconds(3));
+  client.ports->remote.call(id_of(0), io::CallId(200),
+                            ContractHost::call_of(0));  // and one that comes too late
+  ASSERT_TRUE(world.run_until([&] { return client.failed.size() == 11; }, kLimit));
+  pass(world, kMoment);
   std::set<std::uint64_t> failed;
   for (const io::CallId call : client.failed)
     EXPECT_TRUE(failed.insert(call.value).second) << "call " << call.value;
   EXPECT_TRUE(client.replies.empty());
-  // What has not failed by now is the caller's to give up: it may cancel.
-  for (std::uint64_t i = 1; i <= 10; ++i) client.ports->remote.cancel(io::CallId(i));
   client.failed.clear();
   world.start(0);
   world.host(0).at_call = [&world](const ContractHost::Call& call) {
@@ -298,8 +299,23 @@ void calls_to_a_node_that_ends_fail_once(PortWorld& world) {
     (void)world.run_until([&] { return !client.replies.empty(); }, io::milliseconds(100));
   }
   ASSERT_FALSE(client.replies.empty()) << "a node that is back is reached again";
-  for (const io::CallId call : client.failed)
-    EXPECT_GT(call.value, 10u) << "a call that was cancelled failed";
+  for (const io::CallId call : client.failed) EXPECT_GT(call.value, 10u) << "a call failed again";
+}
+
+// Where calls outlive their connection, no caller ever hears that one has failed which a living node still carries out.
+void calls_end_with_their_connection(PortWorld& world) {
+  ContractHost& client = world.host(kContractClient);
+  ContractHost& node = world.host(0);
+  client.ports->remote.call(id_of(0), io::CallId(1), ContractHost::call_of(1));
+  client.ports->remote.call(id_of(0), io::CallId(2), ContractHost::call_of(2));
+  ASSERT_TRUE(world.run_until([&] { return node.calls.size() == 2; }, kLimit));
+  world.reset(0);
+  node.ports->service.reply(node.calls[0].call, ContractHost::answer_of(1));
+  ASSERT_TRUE(world.run_until([&] { return client.failed.size() == 2 && !node.cancelled.empty(); }, kLimit));
+  EXPECT_EQ(node.cancelled, std::vector{node.calls[1].call});
+  EXPECT_TRUE(client.replies.empty());
+  client.ports->remote.call(id_of(0), io::CallId(3), ContractHost::call_of(3));
+  EXPECT_TRUE(world.run_until([&] { return node.calls.size() == 3; }, kLimit)) << "on a new one";
 }
 
 // A late answer would reach somebody else's call.
@@ -309,8 +325,11 @@ void answers_of_a_former_life_reach_nobody(PortWorld& world) {
   client.ports->remote.call(id_of(0), io::CallId(1), ContractHost::call_of(1));
   ASSERT_TRUE(world.run_until([&] { return !node.calls.empty(); }, kLimit));
   world.stop(kContractClient);
-  pass(world, kMoment);
+  ASSERT_TRUE(world.run_until([&] { return !node.cancelled.empty(); }, kLimit));
+  EXPECT_EQ(node.cancelled, std::vector{node.calls.front().call});
   world.start(kContractClient);
+  client.ports->remote.call(id_of(0), io::CallId(1), ContractHost::call_of(2));
+  ASSERT_TRUE(world.run_until([&] { return node.calls.size() == 2; }, kLimit));
   node.ports->service.reply(node.calls.front().call, ContractHost::answer_of(1));
   pass(world, kMoment);
   EXPECT_TRUE(client.replies.empty());
@@ -338,6 +357,7 @@ const std::vector<PortContractCase>& port_contract() {
       {"AnswersComeInAnyOrder", answers_come_in_any_order},
       {"ACancelledCallIsOverOnBothSides", a_cancelled_call_is_over_on_both_sides},
       {"CallsToANodeThatEndsFailOnce", calls_to_a_node_that_ends_fail_once},
+      {"CallsEndWithTheirConnection", calls_end_with_their_connection},
       {"AnswersOfAFormerLifeReachNobody", answers_of_a_former_life_reach_nobody},
   };
   return kCases;

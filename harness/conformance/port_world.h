@@ -126,6 +126,8 @@ class PortWorld {
   // The process of this participant ends in order, and comes back, as a new life.
   virtual void stop(std::size_t participant) = 0;
   virtual void start(std::size_t participant) = 0;
+  // The connections that others have made to this node break, and both ends hear of it.
+  virtual void reset(std::size_t node) = 0;
 };
 
 // One rule. It leaves its complaints with GoogleTest.

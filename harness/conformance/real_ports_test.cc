@@ -1,5 +1,7 @@
 // The contract of the ports on the real world: sockets on loopback, the kernel's clocks, all participants in one process.
+#include <arpa/inet.h>
 #include <gtest/gtest.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,6 +19,7 @@ namespace reel::harness {
 namespace {
 
 constexpr io::ClusterId kCluster(77);
+constexpr int kDescriptorsMax = 1024;
 
 // No participant of this contract has one.
 class NoDisk final : public io::Disk {
@@ -57,6 +60,17 @@ class RealPorts final : public PortWorld {
   void start(std::size_t who) override {
     lives_[who].reset();
     lives_[who] = std::make_unique<Life>(*this, who);
+  }
+  void reset(std::size_t node) override {
+    for (int descriptor = 0; descriptor < kDescriptorsMax; ++descriptor) {
+      sockaddr_in peer{};
+      socklen_t size = sizeof peer;
+      if (getpeername(descriptor, reinterpret_cast<sockaddr*>(&peer), &size) != 0 ||
+          peer.sin_family != AF_INET)
+        continue;
+      if (addresses_[node] == inet_ntoa(peer.sin_addr) + (":" + std::to_string(ntohs(peer.sin_port))))
+        shutdown(descriptor, SHUT_RDWR);
+    }
   }
 
  private:

@@ -14,6 +14,7 @@ sim::WorldOptions options_of(std::uint64_t seed) {
   sim::WorldOptions options;
   options.seed = seed;
   options.network.codec_permille = seed % 2 == 0 ? 1000 : 0;
+  options.network.reset_permille = 1000;  // as on loopback, where no end of a connection goes unheard
   return options;
 }
 
@@ -51,6 +52,12 @@ class SimulatedPorts final : public PortWorld {
   void start(std::size_t who) override {
     world_.boot(id_of(who));
     while (!world_.running(id_of(who)) && world_.step()) {
+    }
+  }
+  void reset(std::size_t node) override {
+    for (std::size_t other = 0; other < kContractParticipants; ++other) {
+      if (other != node)
+        (void)world_.network().reset(world_.index_of(id_of(node)), world_.index_of(id_of(other)));
     }
   }
 

@@ -11,6 +11,7 @@
 // - A crash applies any subset of the operations that are not yet durable, torn at sector granularity.
 // - Files are of fixed size: create() makes one of `length` bytes, all zeros really written; nothing grows. A `sparse` one
 //   reads the same and takes no space yet: a write into it may find none (`no_space`).
+// - A listing is whole, or an error. Any request may end in `io_error`, also one about names.
 // - A file has one name. A crash finds it under the old one or the new one, whatever else was in flight, and open handles
 //   stay good.
 #pragma once

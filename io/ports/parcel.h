@@ -1,6 +1,6 @@
 // Parcel: what io::Network carries. A type-erased immutable value with a size on the wire and a codec, so that the
 // simulator can pass the value itself in most runs and real bytes in the others, and users of the library can send
-// types of their own, or plain Bytes. Copies share the value.
+// types of their own, or plain Bytes. Copies share the value. The real network knows no codecs but Reel's: others arrive as Bytes.
 #pragma once
 
 #include <expected>

@@ -1,6 +1,8 @@
 // io::Service: calls from clients, as a node sees them; and io::Remote, the same calls as a client makes them.
 // A call is one request parcel and at most one reply parcel. The rights are those of the capability through which the
 // call came; the node checks them again (design.md §7). No answer is an answer too: the caller has a deadline.
+// A call that failed may have been carried out, or be so later. Calls do not wait for each other; only appends that one turn made
+// to one partition may be answered together, and be cancelled at the node when the last of them is.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +39,8 @@ class Service {
 class Remote {
  public:
   virtual ~Remote() = default;
-  // Starts a call to a node. Ends in on_reply() or on_call_failed() at the host, or is cancelled by the caller.
+  // Starts a call to a node. Ends in on_reply() or on_call_failed() at the host, at most once; where the network says nothing,
+  // only when the caller cancels it.
   virtual void call(NodeId to, CallId call, Parcel body) = 0;
   virtual void cancel(CallId call) = 0;
 };

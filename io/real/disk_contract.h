@@ -337,6 +337,7 @@ inline void a_renamed_file_is_the_same_one(DiskWorld& world) {
     EXPECT_EQ(script.run(Script::rename("a", "b")).status, DiskStatus::exists);
     EXPECT_EQ(script.run(Script::rename("a", "a")).status, DiskStatus::exists);
     EXPECT_EQ(script.run(Script::rename("x", "y")).status, DiskStatus::not_found);
+    EXPECT_EQ(script.run(Script::rename("x", "b")).status, DiskStatus::exists);
     ASSERT_EQ(script.run(Script::rename("a", "c")).status, DiskStatus::ok);
     const std::vector<io::FileEntry> all = {{"b", kSector}, {"c", 2 * kSector}};
     EXPECT_EQ(script.run(Script::list()).files, all);
@@ -351,6 +352,21 @@ inline void a_renamed_file_is_the_same_one(DiskWorld& world) {
   ASSERT_EQ(script.run(Script::open(FileId(1), "c")).size, 2 * kSector);
   EXPECT_EQ(script.run(Script::read(FileId(1), 0, kSector)).data, Script::pattern(1, 1));
   EXPECT_EQ(script.run(Script::read(FileId(1), kSector, kSector)).data, Script::pattern(2, 1));
+}
+
+// Who still reads a file that was removed could get errors, or what is in the next file of that name.
+inline void a_removed_file_serves_who_has_it_open(DiskWorld& world) {
+  Script script(world);
+  ASSERT_EQ(script.run(Script::create(FileId(1), "a", kSector)).status, DiskStatus::ok);
+  ASSERT_EQ(script.run(Script::write(FileId(1), 0, {Script::pattern(1, 1)})).status, DiskStatus::ok);
+  ASSERT_EQ(script.run(Script::remove("a")).status, DiskStatus::ok);
+  ASSERT_EQ(script.run(Script::sync_directory()).status, DiskStatus::ok);
+  EXPECT_EQ(script.run(Script::open(FileId(2), "a")).status, DiskStatus::not_found);
+  ASSERT_EQ(script.run(Script::create(FileId(2), "a", kSector)).status, DiskStatus::ok);
+  EXPECT_EQ(script.run(Script::read(FileId(1), 0, kSector)).data, Script::pattern(1, 1));
+  EXPECT_EQ(script.run(Script::write(FileId(1), 0, {Script::pattern(2, 1)})).status, DiskStatus::ok);
+  EXPECT_TRUE(all_zero(script.run(Script::read(FileId(2), 0, kSector)).data));
+  EXPECT_EQ(script.run(Script::close(FileId(1))).status, DiskStatus::ok);
 }
 
 // A closed handle could stay taken, or lose what was written through it.
@@ -397,6 +413,7 @@ inline const std::vector<DiskContractCase>& disk_contract() {
       {"NamesOutsideOfTheAlphabetAreRefused", contract::names_outside_of_the_alphabet_are_refused},
       {"SparseFileIsZerosAndKeepsWhatIsWritten", contract::a_sparse_file_is_zeros_and_keeps_what_is_written},
       {"RenamedFileIsTheSameOne", contract::a_renamed_file_is_the_same_one},
+      {"RemovedFileServesWhoHasItOpen", contract::a_removed_file_serves_who_has_it_open},
       {"HandlesAreReusableAfterClose", contract::handles_are_reusable_after_close},
       {"WriteKeepsItsBuffers", contract::a_write_keeps_its_buffers},
   };

@@ -159,6 +159,14 @@ inline std::string a_renamed_file_is_under_one_of_its_names(PowerWorld& world) {
   return old_name + " " + found_as(later, "b");
 }
 
+inline std::string a_new_name_stays_after_a_sync(PowerWorld& world) {
+  Script script(world);
+  make_durable_file(script, "a", 1);
+  expect_ok(script.run(Script::rename("a", "b")));
+  expect_ok(script.run(Script::sync_directory()));
+  return after_power_loss(world, "b");
+}
+
 }  // namespace contract
 
 inline const std::vector<PowerContractCase>& power_contract() {
@@ -183,6 +191,7 @@ inline const std::vector<PowerContractCase>& power_contract() {
       {"RenamedFileIsUnderOneOfItsNames",
        {"1 gone", "gone 1"},
        contract::a_renamed_file_is_under_one_of_its_names},
+      {"NewNameStaysAfterASync", {"1"}, contract::a_new_name_stays_after_a_sync},
   };
   return kCases;
 }
