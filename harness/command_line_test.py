@@ -1292,7 +1292,7 @@ class Histories(Contract):
                                           for type_ in ("invoke", "ok") for process, value in done])
         for status, isolation in ((0, "read-committed"), (FINDING, "strict-serializable"), (FINDING, "snapshot-isolation")):
             shown = json.loads(self.check(status, "--model", "rw-register", "--isolation", isolation, "--json", path))
-            self.assertEqual(shown["weakest_violated"], ["snapshot-isolation"])
+            self.assertEqual(shown["weakest_violated"], ["repeatable-read", "snapshot-isolation"])
             self.assertFalse([name for name in shown["strongest"] if "serializable" in name or "snapshot" in name])
         self.assertEqual(shown["reason"], "no order explains what was read and written by T0, T1, T2")
 

@@ -40,8 +40,14 @@ Outside outside_of(const ClientTransaction& transaction) {
 
 class Search {
  public:
-  Search(std::span<const ClientTransaction> history, OrderRules rules, std::uint64_t steps_max)
-      : history_(history), rules_(rules), steps_max_(steps_max), members_(history.size()) {}
+  // `timely_writes`: beside the rules, writers commit in the order of real time.
+  Search(std::span<const ClientTransaction> history, OrderRules rules, bool timely_writes,
+         std::uint64_t steps_max)
+      : history_(history),
+        rules_(rules),
+        timely_writes_(timely_writes),
+        steps_max_(steps_max),
+        members_(history.size()) {}
 
   OrderSearch run() {
     found_.verdict = settle() ? search() : Verdict::illegal;
@@ -73,10 +79,10 @@ class Search {
     bool counts = false;
     std::vector<Read> reads;
     std::vector<Write> writes;
-    std::uint32_t process = 0;                    // in processes_
-    std::size_t place = 0, place_in_process = 0;  // by its return
-    std::vector<std::uint32_t> choices;           // in which it is the second
-    std::size_t begun = kNotYet;                  // in order_
+    std::uint32_t process = 0;                                        // in processes_
+    std::size_t place = 0, place_in_process = 0, writers_before = 0;  // by its return
+    std::vector<std::uint32_t> choices;                               // in which it is the second
+    std::size_t begun = kNotYet;                                      // in order_
     bool committed = false;
     bool wanted[2] = {};  // its beginning, its commit: among the goals
   };
@@ -174,6 +180,8 @@ class Search {
       member.place = place;
       member.place_in_process = processes_[member.process].members.size();
       processes_[member.process].members.push_back(each);
+      member.writers_before = writers_.members.size();
+      if (!member.writes.empty()) writers_.members.push_back(each);
     }
   }
 
@@ -215,6 +223,10 @@ class Search {
 
   // Values are unique, so a version is overwritten once: not before everybody who read it has begun.
   std::optional<Goal> before_commit(std::uint32_t each, const Write& write) {
+    if (timely_writes_) {
+      const std::uint32_t earlier = first_uncommitted(writers_);
+      if (returned(earlier) < history_[each].call) return Goal{earlier};
+    }
     Version& version = versions_[members_[each].begun == kNotYet ? latest_[write.key] : write.overwrites];
     Queue& readers = version.readers;
     for (std::size_t at = readers.done; at < readers.members.size(); ++at, ++found_.steps) {
@@ -267,6 +279,7 @@ class Search {
       order_.pop_back();
       member.committed = false;
       lower(all_, member.place);
+      lower(writers_, member.writers_before);
       lower(processes_[member.process], member.place_in_process);
       if (member.begun != order_.size()) continue;
       member.begun = kNotYet;
@@ -370,12 +383,14 @@ class Search {
 
   std::span<const ClientTransaction> history_;
   OrderRules rules_;
+  bool timely_writes_;
   std::uint64_t steps_max_;
   std::vector<Member> members_;  // as in the history
   std::vector<Version> versions_;
   std::vector<std::uint32_t> latest_;  // by key: the version of the writer that began last
   Queue all_;                          // who counts, by their returns; done: committed
   std::vector<Queue> processes_;       // likewise
+  Queue writers_;                      // likewise
   std::vector<std::uint32_t> order_;
   std::vector<Goal> goals_;  // each needs the next
   std::vector<Choice> choices_;
@@ -398,7 +413,12 @@ std::optional<OrderRules> order_rules_of(Isolation model) {
 
 OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules,
                        std::uint64_t steps_max) {
-  return Search(history, rules, steps_max).run();
+  // Most stores that show the past still commit in time; and where they must, a wrong guess shows at once.
+  if (rules.kept != Level::realtime) {
+    OrderSearch timely = Search(history, rules, true, steps_max).run();
+    if (timely.verdict == Verdict::ok) return timely;
+  }
+  return Search(history, rules, false, steps_max).run();
 }
 
 std::vector<ClientTransaction> as_registers(std::span<const ClientTransaction> lists) {

@@ -12,7 +12,8 @@
 //
 // Cost: linear in the accesses, and each choice does again what came since its writer began; exponential at worst, for the
 // problem is NP-complete. The budget counts what is looked at: some ten steps a transaction. The less of time is kept, the later a
-// wrong guess shows: try a stronger model first. Memory: linear, and what the causes of choices take, at most 4 bytes a step.
+// wrong guess shows: so an order in which at least writers keep real time is looked for first, with a budget of its own.
+// Memory: linear, and what the causes of choices take, at most 4 bytes a step.
 #pragma once
 
 #include <cstdint>

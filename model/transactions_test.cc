@@ -938,10 +938,10 @@ TEST(Transactions, AnOrderOfManyRegistersIsFoundInLinearTime) {
   const Plan plan{
       .transactions = 20'000, .processes = 20, .keys = 8, .accesses_max = 4, .atomic_percent = 100};
   const History history = Generator(draw, DataType::reg, plan).run();
-  for (const bool snapshots : {false, true}) {
-    const OrderSearch found = find_order(history.transactions, {snapshots}, 100 * plan.transactions);
+  for (const OrderRules rules : {OrderRules{false}, {true}, {false, Level::plain}, {true, Level::plain}}) {
+    const OrderSearch found = find_order(history.transactions, rules, 100 * plan.transactions);
     EXPECT_EQ(found.verdict, Verdict::ok);
-    EXPECT_EQ(replay(history, found.order, {snapshots}), std::nullopt);
+    EXPECT_EQ(replay(history, found.order, rules), std::nullopt);
   }
 }
 

@@ -176,8 +176,12 @@ std::string no_order_explains(const std::vector<std::uint32_t>& transactions) {
 }
 
 // What a search has to decide of this model, against which nothing was found; nothing: there is none for it, or cycles say all.
-std::optional<model::OrderRules> left_to_search(model::Isolation model, model::DataType type) {
-  const auto rules = model::order_rules_of(model);
+std::optional<model::OrderRules> left_to_search(model::Isolation model, model::DataType type,
+                                                model::Anomalies found) {
+  // Without predicates only `internal` tells repeatable read from serializability.
+  const bool serial =
+      model == model::Isolation::repeatable_read && (found & model::set_of(model::Anomaly::internal)) == 0;
+  const auto rules = model::order_rules_of(serial ? model::Isolation::serializable : model);
   return rules && (rules->snapshots || type == model::DataType::reg) ? rules : std::nullopt;
 }
 
@@ -194,7 +198,7 @@ std::optional<std::string> what_is_wrong(std::span<const model::ClientTransactio
   const auto report = model::check_transactions(history, options);
   if (!report) return std::nullopt;
   if (const model::AnomalyReport* worst = report->worst(wanted)) return model::name_of(worst->anomaly);
-  const auto rules = left_to_search(wanted, options.type);
+  const auto rules = left_to_search(wanted, options.type, report->found);
   if (!rules) return std::nullopt;
   const model::OrderSearch found = search(history, *rules, options);
   if (found.verdict != Verdict::illegal) return std::nullopt;
@@ -275,7 +279,7 @@ model::Isolation search_orders(std::span<const model::ClientTransaction> history
   std::vector<model::Isolation> proven;
   for (std::size_t number = model::kIsolations; number-- > 0;) {
     const auto each = static_cast<model::Isolation>(number);
-    const auto rules = left_to_search(each, options.type);
+    const auto rules = left_to_search(each, options.type, judgement.report.found);
     const auto implies_it = [each](model::Isolation other) { return model::implies(other, each); };
     if (judgement.report.violates(each) || std::ranges::any_of(proven, implies_it)) continue;
     if (!rules) {
