@@ -399,6 +399,8 @@ void Group::catch_up(Context& context) {
 void Group::take_archive(const ArchiveReply& reply, Context& context) {
   if (mender_ && mender_->take(reply, context.out.disk)) {
     mends_in_vain_ = 0;
+    if (fetches_ > 0)
+      --fetches_;  // who has helped is asked again: the next in turn may be gone, and costs a timeout
     mend_ask_at_ = mend_at_ = context.now.monotonic;
     return;
   }
