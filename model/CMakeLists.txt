@@ -7,7 +7,8 @@ target_link_libraries(reel_model PUBLIC reel_messages)
 add_library(reel_checkers STATIC dependencies.cc dependency_graph.cc frontier.cc idle.cc isolation.cc key_value.cc linearizability.cc
                                  order_search.cc sequential.cc transactions.cc witness.cc)
 target_link_libraries(reel_checkers PUBLIC reel_ports)
-reel_test(checkers_test idle_test.cc key_value_test.cc linearizability_test.cc transactions_test.cc witness_test.cc SEPARATE LIBS reel_checkers)
+reel_test(checkers_test idle_test.cc key_value_test.cc linearizability_test.cc order_search_test.cc transactions_test.cc
+          witness_test.cc SEPARATE LIBS reel_checkers)
 reel_test(oracles_test bank_oracle_test.cc consensus_oracle_test.cc feed_oracle_test.cc lock_oracle_test.cc
           log_oracle_test.cc overload_oracle_test.cc raft_specification_test.cc reader_group_oracle_test.cc
           state_machine_oracle_test.cc SEPARATE LIBS reel_model)

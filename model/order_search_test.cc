@@ -1,0 +1,143 @@
+#include "model/order_search.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "model/test_transactions.h"
+
+namespace reel::model::testing {
+namespace {
+
+bool has_order(const std::vector<ClientTransaction>& history, OrderRules rules) {
+  const Judge judge{history, DataType::reg, rules.kept};
+  return rules.snapshots ? judge.snapshot_isolated() : judge.serializable();
+}
+
+std::optional<std::string> replay(const History& history, const std::vector<std::uint32_t>& order,
+                                  OrderRules rules) {
+  return rules.snapshots ? check_snapshot_order(history.transactions, order, DataType::reg, rules.kept)
+                         : check_serial_order(history.transactions, order, DataType::reg, rules.kept);
+}
+
+// These alone, all of which happened; nobody knows what they read of the others.
+std::vector<ClientTransaction> only(const History& history, const std::vector<std::uint32_t>& kept) {
+  std::set<std::uint64_t> gone;
+  for (std::uint32_t each = 0; each < history.transactions.size(); ++each) {
+    if (std::ranges::binary_search(kept, each)) continue;
+    for (const Access& access : history.transactions[each].accesses) gone.insert(access.value);
+  }
+  std::vector<ClientTransaction> part;
+  for (const std::uint32_t each : kept) {
+    part.push_back(history.transactions[each]);
+    part.back().fate = Fate::committed;
+    for (Access& access : part.back().accesses) {
+      if (!access.seen.empty() && gone.contains(access.seen[0])) access.known = false;
+    }
+  }
+  return part;
+}
+
+// Gives how many were illegal although no order of versions that can be inferred gives it away.
+std::uint64_t expect_an_exact_search(Isolation model, std::uint64_t histories,
+                                     std::uint64_t transactions_max) {
+  const OrderRules rules = order_rules_of(model).value_or(OrderRules{});
+  Tally tally;
+  std::uint64_t beyond = 0, unknown = 0;
+  for (std::uint64_t seed = 0; seed < histories && !::testing::Test::HasFailure(); ++seed) {
+    Draw draw(seed ^ 0x4e6);
+    const History history = Generator(draw, DataType::reg, draw_plan(draw, transactions_max)).run();
+    const TransactionReport report = check(history, DataType::reg);
+    const auto where = [&] {
+      return "seed " + std::to_string(seed) + ", " + name_of(model) + ": " + text_of(history, report);
+    };
+    const bool legal = has_order(history.transactions, rules);
+    const OrderSearch found = find_order(history.transactions, rules, 1'000'000);
+    EXPECT_EQ(found.verdict, legal ? Verdict::ok : Verdict::illegal) << where();
+    if (legal) {
+      EXPECT_EQ(replay(history, found.order, rules), std::nullopt) << where();
+      EXPECT_FALSE(report.violates(model)) << where();
+    } else if (!report.violates(model)) {
+      ++beyond;
+      EXPECT_FALSE(has_order(only(history, found.contradictory), rules)) << where();
+    }
+    const Verdict poor = find_order(history.transactions, rules, 6).verdict;
+    EXPECT_TRUE(poor == Verdict::unknown || poor == found.verdict) << where();
+    unknown += poor == Verdict::unknown ? 1 : 0;
+    tally.count(legal, found.verdict == Verdict::illegal);
+  }
+  tally.expect_both_kinds(histories);
+  EXPECT_GT(unknown * 10, histories);
+  return beyond;
+}
+
+TEST(OrderSearch, IsExactForSerialOrders) {
+  // A choice could be dropped that leads to the only order that there is, an order be given that explains nothing, a transaction be
+  // left out of a contradiction that it is part of; and a budget that is spent could be taken for a verdict.
+  for (const Isolation model : kSerializable) EXPECT_GT(expect_an_exact_search(model, 40'000, 8), 10u);
+}
+
+TEST(OrderSearch, IsExactForSnapshots) {
+  // The same; and two writers of a key could overlap.
+  for (const Isolation model : kSnapshot) EXPECT_GT(expect_an_exact_search(model, 12'000, 5), 5u);
+}
+
+TEST(OrderSearch, ListsAsRegistersHaveTheSameSnapshots) {
+  // What a list tells of the order of its appends could be lost on the way, or more be told than it knows.
+  std::uint64_t beyond = 0;
+  for (std::uint64_t seed = 0; seed < 30'000 && !HasFailure(); ++seed) {
+    Draw draw(seed ^ 0x115);
+    History history = Generator(draw, DataType::list, draw_plan(draw, 4)).run();
+    for (ClientTransaction& transaction : history.transactions) {
+      for (Access& access : transaction.accesses) access.known &= transaction.fate == Fate::committed;
+    }
+    const TransactionReport report = check(history);
+    for (const Level level : {Level::plain, Level::process, Level::realtime}) {
+      if (report.violates(kSnapshot[static_cast<std::size_t>(level)])) continue;
+      const OrderSearch found = find_order(as_registers(history.transactions), {true, level}, 1'000'000);
+      const bool legal = found.verdict == Verdict::ok;
+      beyond += legal ? 0 : 1;
+      EXPECT_TRUE(legal ? !check_snapshot_order(history.transactions, found.order, DataType::list, level)
+                        : !(Judge{history.transactions, DataType::list, level}.snapshot_isolated()))
+          << "seed " << seed << ": " << text_of(history, report);
+    }
+  }
+  EXPECT_GT(beyond, 5u);
+}
+
+TEST(OrderSearch, AnOrderOfManyRegistersIsFoundInLinearTime) {
+  // Blind writes that overlap are often guessed wrong: each such guess could cost as much as all that came behind it.
+  Draw draw(3);
+  const Plan plan{
+      .transactions = 20'000, .processes = 20, .keys = 8, .accesses_max = 4, .atomic_percent = 100};
+  const History history = Generator(draw, DataType::reg, plan).run();
+  for (const OrderRules rules : {OrderRules{false}, {true}, {false, Level::plain}, {true, Level::plain}}) {
+    const OrderSearch found = find_order(history.transactions, rules, 100 * plan.transactions);
+    EXPECT_EQ(found.verdict, Verdict::ok);
+    EXPECT_EQ(replay(history, found.order, rules), std::nullopt);
+  }
+}
+
+TEST(OrderSearch, WhatWasLookedAtIsNotLookedAtAgainAndAgain) {
+  // Whoever waits for many could begin anew after each of them: the readers of what it overwrites, the writers of what it reads.
+  History hot, wide;
+  hot.add({hot.read(1, {}), hot.write(1, 1)});
+  std::vector<Access> all;
+  for (std::uint64_t each = 0; each < 4'000; ++each) {
+    hot.add({hot.read(1, {})});
+    wide.add({wide.write(each, 1)}, Fate::unknown);
+    all.push_back(wide.read(each, {1}));
+  }
+  wide.add(all);
+  for (const bool snapshots : {false, true}) {
+    EXPECT_EQ(find_order(hot.transactions, {snapshots}, 50'000).verdict, Verdict::ok);
+    EXPECT_EQ(find_order(wide.transactions, {snapshots}, 50'000).verdict, Verdict::ok);
+    EXPECT_LT(find_order(wide.transactions, {snapshots}, 100).steps, 200u);
+  }
+}
+
+}  // namespace
+}  // namespace reel::model::testing
