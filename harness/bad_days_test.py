@@ -252,27 +252,24 @@ class FailingDisks(Days):
         self.wait_until_well()
         self.check_next_life(self.leader, r"\(read-only\)")
 
-    def test_reads_that_fail(self):
-        """A node that starts and cannot read its disk for a while could give up all that lies there, and begin anew."""
+    def start_again_with(self, trouble, words, reasons):
+        """A follower meets this trouble while it starts, says these words, and keeps its directory."""
         self.cluster.be(self.follower, "sync-error")
         self.wait_for_words(self.follower, "; it starts again in 1 s\n")
-        self.cluster.be(self.follower, "read-error")
-        self.wait_for_words(self.follower, r"stopped: superblock: reading failed \(I/O error\); .*; it starts again in ")
+        self.cluster.be(self.follower, trouble)
+        self.wait_for_words(self.follower, f"stopped: {words}.*; it starts again in ")
         self.cluster.be(self.follower, "")
         self.wait_until_well()
-        self.check_next_life(self.follower, "sync|tables")
+        self.check_next_life(self.follower, reasons)
         self.assertEqual(list(self.directory.glob("*.life-*")), [], "its directory was made anew")
+
+    def test_reads_that_fail(self):
+        """A node that starts and cannot read its disk for a while could give up all that lies there, and begin anew."""
+        self.start_again_with("read-error", r"superblock: reading failed \(I/O error\); ", "sync|tables")
 
     def test_files_that_cannot_be_listed(self):
         """What the disk could not tell of for a moment could count as lost, and the node give up all that lies there."""
-        self.cluster.be(self.follower, "sync-error")
-        self.wait_for_words(self.follower, "; it starts again in 1 s\n")
-        self.cluster.be(self.follower, "stat-error")
-        self.wait_for_words(self.follower, r"stopped: the data directory fails \(list: I/O error\).*; it starts again in ")
-        self.cluster.be(self.follower, "")
-        self.wait_until_well()
-        self.check_next_life(self.follower, "sync|tables|list")
-        self.assertEqual(list(self.directory.glob("*.life-*")), [], "its directory was made anew")
+        self.start_again_with("stat-error", r"the data directory fails \(list: I/O error\)", "sync|tables|list")
 
     def test_transfers_that_end_early(self):
         """A part could be taken for the whole, or many parts for a failure."""
