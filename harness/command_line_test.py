@@ -144,6 +144,26 @@ class Words(Contract):
             cluster.communicate(timeout=60)
 
 
+class Campaigns(Contract):
+    CALM = ("sim", "--setting", "calm", "--workload", "log")
+
+    def test_a_part_is_not_the_whole(self):
+        """A machine that died with its shard would pass."""
+        part, report = self.directory / "part", self.directory / "report.xml"
+        self.succeeds(*self.CALM, "--seeds", "1..2", "--shard", "1/2", "--file", part)
+        done = run_reel(REEL, "sim", "merge", part, "--junit", report, "--json")
+        self.assertEqual((done.returncode, len(json.loads(done.stdout)["gaps"])), (FINDING, 1))
+        self.assertIn('failures="1"', report.read_text())
+        self.succeeds("sim", "merge", part, "--partial")
+        self.refused(USAGE, "behind `merge`", "sim", "--junit", report, "merge", part)
+
+    def test_nothing_is_run_for_nothing(self):
+        """Hours could end without a report, or pass because there was no seed or no fault in them."""
+        self.refused(FINDING, "cannot write", *self.CALM, "--minutes", 60, "--junit", self.directory / "none" / "report.xml")
+        self.refused(USAGE, "has none of", "sim", "--seeds", "1..1", "--shard", "3/5")
+        self.refused(USAGE, "no faults", *self.CALM, "--faults", "disk")
+
+
 class Help(Contract):
     def commands(self, *path):
         text = self.succeeds(*path, "--help").decode()

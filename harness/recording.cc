@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -54,8 +55,11 @@ std::expected<void, std::string> write_trace(const sim::Trace& trace, const std:
   const std::vector<std::byte> bytes = sim::encode_trace(trace);
   std::ofstream file(path, std::ios::binary | std::ios::trunc);
   file.write(reinterpret_cast<const char*>(bytes.data()), static_cast<std::streamsize>(bytes.size()));
+  const bool begun = file.is_open();
   file.close();
   if (!file) {
+    std::error_code ignored;
+    if (begun && std::filesystem::is_regular_file(path, ignored)) std::filesystem::remove(path, ignored);
     return std::unexpected("cannot write the trace '" + path + "': choose a directory that can be written");
   }
   return {};

@@ -697,6 +697,7 @@ void Simulation::judge() {
   if (!log_memories_.empty()) {
     const LogVerdict verdict = judge_log_histories(log_memories_);
     if (!verdict.legal) oracles_->complain("linearizability", verdict.text);
+    if (!verdict.known) noticed_->marked(kUndecidedMark, world_->time());
   }
   judge_transactions();
   check();

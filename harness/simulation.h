@@ -37,6 +37,9 @@ namespace reel::harness {
 
 struct RpcMachineOptions;
 
+// Of a run whose clients' history the checker of linearizability gave up on: only the oracles have judged it.
+inline constexpr std::string_view kUndecidedMark = "harness.history_undecided";
+
 struct RunReport {
   std::uint64_t seed = 0;
   std::optional<sim::Failure> failure;

@@ -23,7 +23,7 @@ namespace {
 // Processes that wait behind a run that is stepped through.
 constexpr std::uint64_t kCheckpoints = 48;
 constexpr std::uint64_t kCheckpointEventsMin = 500;
-// A future that goes on for so long is taken for one that does not fail.
+// A future that goes on for so long is given up.
 constexpr std::uint32_t kFutureCpuSeconds = 20;
 // Keys the seeds of futures.
 constexpr std::uint64_t kFuture = 0x6675'7475'7265;
@@ -303,7 +303,7 @@ class Forker {
   bool fork_all(Simulation& simulation, const Narrator& narrator, std::vector<Futures>& found) {
     Futures futures = past(simulation, narrator);
     futures.count = count_;
-    std::vector<std::string> said(count_);
+    std::vector<std::optional<std::string>> said(count_);  // at its end; empty: it passes
     std::vector<Future> running;
     for (std::uint32_t next = 0; next < count_ || !running.empty();) {
       if (next < count_ && running.size() < jobs_) {
@@ -315,11 +315,12 @@ class Forker {
       }
       collect(running, said);
     }
-    for (const std::string& signature : said) {
-      if (signature.empty()) continue;
+    for (const std::optional<std::string>& signature : said) {
+      if (!signature) ++futures.unended;
+      if (!signature || signature->empty()) continue;
       ++futures.failed;
-      if (signature == wanted_) ++futures.alike;
-      futures.signatures.push_back(signature);
+      if (*signature == wanted_) ++futures.alike;
+      futures.signatures.push_back(*signature);
     }
     found.push_back(std::move(futures));
     return true;
@@ -363,7 +364,8 @@ class Forker {
   }
 
   // Waits until one of them has said something or ended.
-  static void collect(std::vector<Future>& running, std::vector<std::string>& said) {
+  static void collect(std::vector<Future>& running, std::vector<std::optional<std::string>>& said) {
+    if (running.empty()) return;
     std::vector<pollfd> waiting;
     waiting.reserve(running.size());
     for (const Future& future : running) waiting.push_back({future.pipe, POLLIN, 0});
@@ -377,12 +379,16 @@ class Forker {
         continue;
       }
       close(running[i].pipe);
-      int status = 0;
-      status = wait_for_end(running[i].process);
+      const int status = wait_for_end(running[i].process);
       const int signal = WIFSIGNALED(status) ? WTERMSIG(status) : 0;
-      if (signal != 0 && signal != SIGXCPU && signal != SIGKILL)
-        running[i].said = "died of signal " + std::to_string(signal);
-      said[running[i].number] = running[i].said;
+      std::optional<std::string>& end = said[running[i].number];
+      if (status == 0) {
+        end = running[i].said;
+      } else if (signal == 0) {
+        end = "ended with status " + std::to_string(WEXITSTATUS(status));
+      } else if (signal != SIGXCPU && signal != SIGKILL) {
+        end = "died of signal " + std::to_string(signal);
+      }
       running.erase(running.begin() + static_cast<std::ptrdiff_t>(i));
     }
   }

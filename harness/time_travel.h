@@ -41,6 +41,7 @@ struct Futures {
   std::uint32_t count = 0;
   std::uint32_t failed = 0;             // in any way
   std::uint32_t alike = 0;              // as the past's own future did
+  std::uint32_t unended = 0;            // took too long, were killed, or could not be started
   std::vector<std::string> signatures;  // of each that failed, in order
 };
 // `count` futures from a moment on, `jobs` at once. They depend on the past, the moment and their number alone. If the run

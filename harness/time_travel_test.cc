@@ -3,6 +3,8 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <csignal>
+
 #include "harness/lines_for_tests.h"
 #include "harness/recording.h"
 #include "harness/tampering_for_tests.h"
@@ -200,6 +202,21 @@ TEST(Futures, AreManyAndRepeatable) {
   Past other = past;
   other.signature = "what no future does";
   EXPECT_EQ(find_culprit(other, few).jump, 0u);
+}
+
+// A future that is killed, or that a sanitizer ends, says nothing: it could count as one that passes.
+TEST(Futures, ThatDoNotEndDoNotPass) {
+  for (const bool killed : {false, true}) {
+    Tampering tampering;
+    tampering.messages = [killed, past = getpid()](PeerMessage&) {
+      if (getpid() == past) return;
+      if (killed) (void)raise(SIGKILL);
+      _exit(1);
+    };
+    const Futures futures = fork_at({{harsh_appends(1), {}, tampering.between()}, 0, ""}, {100, {}}, 3, 2);
+    EXPECT_EQ(futures.unended, killed ? 3u : 0u);
+    EXPECT_EQ(futures.failed, killed ? 0u : 3u);
+  }
 }
 
 }  // namespace

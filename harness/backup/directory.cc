@@ -14,6 +14,7 @@
 #include <span>
 
 #include "harness/sealed_repair.h"
+#include "harness/shallow_json.h"
 #include "node/cluster/commands.h"
 
 namespace reel::harness {
@@ -93,7 +94,7 @@ std::expected<std::optional<BackupManifest>, std::string> read_manifest(
       path.string() + " is damaged: remove it, and run `reel admin backup` into the directory again";
   if (std::filesystem::file_size(path, error) > kManifestBytesMax || error) return std::unexpected(damaged);
   std::ifstream in(path, std::ios::binary);
-  const ordered_json json = ordered_json::parse(in, nullptr, false);
+  const ordered_json json = parse_shallow_json(std::string(std::istreambuf_iterator<char>(in), {}));
   if (!json.is_object()) return std::unexpected(damaged);
   const ordered_json format = json.value("format", ordered_json());
   if (format != kFormat && format != kFormatWithoutCut) {

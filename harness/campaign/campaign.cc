@@ -28,18 +28,13 @@ class Campaign {
   }
 
   std::expected<CampaignReport, std::string> run() {
-    if (auto opened = open_file(); !opened) return std::unexpected(opened.error());
     interrupted = 0;
-    if (options_.jobs == 0) {
-      while (const auto job = take_job()) {
-        done(*job, do_job(options_.simulation, options_.play, *job));
-        tick();
-      }
-    } else {
-      Workers workers(options_.simulation, options_.play, {options_.jobs, options_.cpu_seconds_max});
-      workers.run([this] { return take_job(); },
-                  [this](const Job& job, RunRecord record) { done(job, std::move(record)); },
-                  [this] { return tick(); });
+    if (auto opened = open_file(); !opened) return std::unexpected(opened.error());
+    work([this] { return take_job(); },
+         [this](const Job& job, RunRecord record) { done(job, std::move(record)); });
+    for (auto& [signature, kind] : report_.failing) {
+      std::error_code ignored;
+      if (!std::filesystem::is_regular_file(kind.failure.trace, ignored)) kind.failure.trace.clear();
     }
     report_.wall_seconds = seconds_so_far();
     report_.interrupted = interrupted != 0;
@@ -49,6 +44,26 @@ class Campaign {
 
  private:
   double seconds_so_far() const { return std::chrono::duration<double>(Clock::now() - start_).count(); }
+
+  void work(const Workers::Next& next, const Workers::Done& ended) {
+    if (options_.jobs > 0) {
+      Workers workers(options_.simulation, options_.play, {options_.jobs, options_.cpu_seconds_max});
+      return workers.run(next, ended, [this] { return tick(); });
+    }
+    while (const auto job = next()) {
+      ended(*job, do_job(options_.simulation, options_.play, *job));
+      tick();
+    }
+  }
+
+  // What another build has run says nothing of this one.
+  bool runs_alike(const RunRecord& sample) {
+    std::optional<Job> job = Job{sample.seed, sample.respin};
+    bool alike = true;
+    work([&job] { return std::exchange(job, std::nullopt); },
+         [&](const Job&, const RunRecord& again) { alike = again.chain == sample.chain; });
+    return alike;
+  }
 
   std::expected<void, std::string> open_file() {
     if (options_.file.empty()) return {};
@@ -65,6 +80,11 @@ class Campaign {
     if (!opened) return std::unexpected(opened.error());
     file_.emplace(*std::move(opened));
     options_.simulation = content->head.simulation;
+    if (content->sample && !runs_alike(*content->sample)) {
+      return std::unexpected(fmt::format(
+          "seed {} of '{}' is another run in this build: go on with the build that began it, or begin anew",
+          content->sample->seed, options_.file));
+    }
     options_.seeds = content->head.seeds;
     options_.strategy = content->head.strategy;
     next_ = options_.seeds.first;
@@ -113,7 +133,8 @@ class Campaign {
         record.failure->trace = trace_of(job);
       }
     }
-    novelty_.learn(record.seed, record.respin, report_.add(record));
+    const std::uint64_t fresh = report_.add(record);
+    if (options_.strategy == Strategy::novelty) novelty_.learn(record.seed, record.respin, fresh);
     if (file_) {
       if (auto added = file_->add(record); !added) broken_ = added.error();
     }
@@ -183,7 +204,7 @@ std::expected<CampaignReport, std::string> run_campaign(
   return Campaign(options, progress).run();
 }
 
-std::expected<MergedCampaigns, std::string> merge_campaigns(const std::vector<std::string>& files) {
+std::expected<CampaignReport, std::string> merge_campaigns(const std::vector<std::string>& files) {
   std::optional<CampaignContent> merged;
   std::vector<std::string> gaps;
   std::vector<SeedRange> ranges;
@@ -197,11 +218,13 @@ std::expected<MergedCampaigns, std::string> merge_campaigns(const std::vector<st
     const SeedRange& seeds = ranges.emplace_back(content->head.seeds);
     if (seeds.last != kNoLastSeed && content->runs < seeds.count())
       gaps.push_back(fmt::format("'{}' has {} of its {} seeds", path, content->runs, seeds.count()));
+    if (seeds.last == kNoLastSeed && content->runs == 0) gaps.push_back("'" + path + "' has no run");
     merged = *std::move(content);
   }
   if (!merged) return std::unexpected("there is nothing to merge");
   name_missing_shards(ranges, gaps);
-  return MergedCampaigns{std::move(merged->report), std::move(gaps)};
+  merged->report.gaps = std::move(gaps);
+  return std::move(merged->report);
 }
 
 }  // namespace reel::harness

@@ -39,13 +39,8 @@ struct CampaignOptions {
 // How a campaign runs this seed: one in twenty twice.
 [[nodiscard]] Job job_for(std::uint64_t seed, std::uint64_t respin);
 
-struct MergedCampaigns {
-  CampaignReport report;
-  // Sentences: shards that are not among them, files that lack seeds of theirs.
-  std::vector<std::string> gaps;
-};
 // Several campaigns of the same options as one. The error is a sentence.
-[[nodiscard]] std::expected<MergedCampaigns, std::string> merge_campaigns(
+[[nodiscard]] std::expected<CampaignReport, std::string> merge_campaigns(
     const std::vector<std::string>& files);
 
 // Makes a running campaign stop after the seeds that are under way; the second time at once, without them. Async-signal-safe.

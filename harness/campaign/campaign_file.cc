@@ -7,6 +7,8 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "harness/shallow_json.h"
+
 namespace reel::harness {
 namespace {
 
@@ -31,7 +33,7 @@ std::string head_line(const CampaignHead& head) {
 }
 
 std::expected<CampaignHead, std::string> parse_head(std::string_view line) {
-  const Json json = Json::parse(line, nullptr, false);
+  const Json json = parse_shallow_json(line);
   if (!json.is_object() || !json.contains("reel_campaign")) return std::unexpected("it is no campaign file");
   if (json["reel_campaign"] != kVersion) return std::unexpected("it is of another version of campaign files");
   CampaignHead head;
@@ -95,7 +97,10 @@ std::expected<CampaignContent, std::string> read_campaign(const std::string& pat
   for (std::uint64_t number = 2; next_line(in, line); ++number) {
     const auto record = reader.read(line);
     if (!record) return wrong(number, record.error());
-    content.novelty.learn(record->seed, record->respin, content.report.add(*record));
+    const std::uint64_t fresh = content.report.add(*record);
+    if (content.head.strategy == Strategy::novelty)
+      content.novelty.learn(record->seed, record->respin, fresh);
+    if (!record->failure && !content.sample) content.sample = *record;
     ++content.runs;
     content.whole_bytes += line.size() + 1;
   }

@@ -43,10 +43,11 @@ struct CampaignHead {
 struct CampaignContent {
   CampaignHead head;
   CampaignReport report;
-  NoveltySearch novelty;           // as these runs have left it
-  std::vector<std::string> names;  // of marks, as the file numbers them
-  std::uint64_t runs = 0;          // in this file
-  std::uint64_t whole_bytes = 0;   // up to the last whole line
+  NoveltySearch novelty;            // as these runs have left it
+  std::optional<RunRecord> sample;  // its first run that passed
+  std::vector<std::string> names;   // of marks, as the file numbers them
+  std::uint64_t runs = 0;           // in this file
+  std::uint64_t whole_bytes = 0;    // up to the last whole line
 };
 // Adds its runs to those of `so_far`. The error is a sentence that names the line.
 [[nodiscard]] std::expected<CampaignContent, std::string> read_campaign(const std::string& path,

@@ -68,9 +68,11 @@ bool is_in_matrix(const CampaignReport& report, sim::FaultKind kind) {
 }  // namespace
 
 std::uint64_t CampaignReport::add(const RunRecord& record) {
-  const auto [known, is_new] = chains_.emplace(std::pair{record.seed, record.respin}, record.chain);
+  const auto [known, is_new] = runs_.emplace(std::pair{record.seed, record.respin}, Run{record.chain});
+  // Also of one that is known: the chain does not cover what is found at a run's end, or by running it twice.
+  if (record.failure && !std::exchange(known->second.failed, true)) add_failure(record, *record.failure);
   if (!is_new) {
-    if (known->second == record.chain) return 0;
+    if (known->second.chain == record.chain) return 0;
     add_failure(record, {FailureClass::determinism,
                          "determinism",
                          "merge",
@@ -93,7 +95,6 @@ std::uint64_t CampaignReport::add(const RunRecord& record) {
   for (const auto& [cell, count] : record.cells) cells[cell] += count;
   const std::size_t met = situations.size();
   situations.insert(record.situations.begin(), record.situations.end());
-  if (record.failure) add_failure(record, *record.failure);
   return situations.size() - met;
 }
 
@@ -112,13 +113,18 @@ void CampaignReport::add_failure(const RunRecord& record, const FailureRecord& f
   kind.events = record.events;
 }
 
+std::uint64_t CampaignReport::undecided() const {
+  const auto found = marks.find(kUndecidedMark);
+  return found == marks.end() ? 0 : found->second;
+}
+
 std::uint64_t CampaignReport::chain() const {
-  if (chains_.size() == 1) return chains_.begin()->second;
+  if (runs_.size() == 1) return runs_.begin()->second.chain;
   io::Hasher hasher;
-  for (const auto& [run, value] : chains_) {
+  for (const auto& [run, value] : runs_) {
     hasher.add(run.first);
     if (run.second != 0) hasher.add(run.second);
-    hasher.add(value);
+    hasher.add(value.chain);
   }
   return hasher.value();
 }
@@ -201,6 +207,7 @@ std::string to_json(const CampaignReport& report, const std::vector<std::string>
   json["commits"] = report.commits;
   json["elections"] = report.elections;
   json["repeated"] = report.repeated;
+  json["undecided"] = report.undecided();
   json["interrupted"] = report.interrupted;
   json["median"] = {{"commits", median_of(report.commits_of)},
                     {"elections", median_of(report.elections_of)},
@@ -217,6 +224,7 @@ std::string to_json(const CampaignReport& report, const std::vector<std::string>
   }
   json["faults"] = faults;
   json["missing"] = missing;
+  json["gaps"] = report.gaps;
   json["situations"] = report.situations.size();
   json["never"] = Json::array();
   for (const Cell& cell : never_visited(report)) {
@@ -246,11 +254,10 @@ std::string to_json(const CampaignReport& report, const std::vector<std::string>
 
 std::string to_junit(const CampaignReport& report, const std::vector<std::string>& missing,
                      std::string_view command) {
-  const std::size_t tests = 1 + report.failing.size() + missing.size();
+  const std::size_t failures = report.failing.size() + missing.size() + report.gaps.size();
   const std::string seconds = std::to_string(report.wall_seconds.value_or(0));
-  const std::string counts = "tests=\"" + std::to_string(tests) + "\" failures=\"" +
-                             std::to_string(report.failing.size() + missing.size()) + "\" time=\"" + seconds +
-                             "\"";
+  const std::string counts = "tests=\"" + std::to_string(1 + failures) + "\" failures=\"" +
+                             std::to_string(failures) + "\" time=\"" + seconds + "\"";
   std::string xml = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites " + counts +
                     ">\n<testsuite name=\"reel sim\" " + counts +
                     ">\n<testcase classname=\"reel.sim\" name=\"" +
@@ -274,6 +281,7 @@ std::string to_junit(const CampaignReport& report, const std::vector<std::string
     failed("fault " + fault, "coverage", "it never fired or was never noticed",
            "the campaign proves nothing about it");
   }
+  for (const std::string& gap : report.gaps) failed(gap, "coverage", "it is not the whole campaign", gap);
   return xml + "</testsuite>\n</testsuites>\n";
 }
 

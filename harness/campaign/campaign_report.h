@@ -48,16 +48,23 @@ class CampaignReport {
   std::map<Cell, std::uint64_t> cells;  // how often a fault met a replica in that phase and role
   std::set<std::uint64_t> situations;   // different ones (situations.h)
   bool interrupted = false;
+  // Of merged ones, in sentences: shards that are not among them, files that lack seeds of theirs.
+  std::vector<std::string> gaps;
 
   double simulated_seconds() const { return static_cast<double>(simulated_ns) / 1e9; }
-  bool has(std::uint64_t seed) const { return chains_.contains({seed, 0}); }
+  bool has(std::uint64_t seed) const { return runs_.contains({seed, 0}); }
+  [[nodiscard]] std::uint64_t undecided() const;  // runs with kUndecidedMark
   // A hash over all runs' chains, in order of seed; of a single run its own.
   [[nodiscard]] std::uint64_t chain() const;
 
  private:
   void add_failure(const RunRecord& record, const FailureRecord& failure);
 
-  std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> chains_;  // by seed and respin
+  struct Run {
+    std::uint64_t chain = 0;
+    bool failed = false;
+  };
+  std::map<std::pair<std::uint64_t, std::uint64_t>, Run> runs_;  // by seed and respin
 };
 
 // Fault kinds that such a campaign must see fire and be noticed, and did not (design.md §11: from a thousand runs on); and rare
@@ -74,7 +81,8 @@ class CampaignReport {
 [[nodiscard]] std::uint64_t median_of(std::vector<std::uint64_t> values);
 // The object that `reel sim --json` prints (design.md §10).
 [[nodiscard]] std::string to_json(const CampaignReport& report, const std::vector<std::string>& missing);
-// For CI systems: a case for all runs, one for each signature that failed, one for each fault kind that must be seen.
+// For CI systems: a case for all runs, one for each signature that failed, one for each fault kind that must be seen, and
+// for each gap.
 // `command` repeats a run when a seed is appended to it.
 [[nodiscard]] std::string to_junit(const CampaignReport& report, const std::vector<std::string>& missing,
                                    std::string_view command);

@@ -183,6 +183,18 @@ TEST(Campaign, OneRunInTwentyIsRepeated) {
   EXPECT_EQ(unlike.failing.size(), 1u);
 }
 
+// What only the second run of a seed finds, or what no checker could decide, would count as passed like all else.
+TEST(Campaign, NoVerdictIsSwallowed) {
+  int twentieth = 0;
+  const CampaignReport report = run(campaign_of(20, [&twentieth](const SimulationOptions& one) {
+    RunReport played = pretend(one);
+    if (one.seed <= 3) played.marks[std::string(kUndecidedMark)] = 1;
+    return one.seed == 20 && ++twentieth == 2 ? failing(played, "log-order", "late") : played;
+  }));
+  EXPECT_EQ(report.failures, 1u);
+  EXPECT_NE(to_json(report, {}).find("\"undecided\":3"), std::string::npos);
+}
+
 // Shapes of even seeds show something new each time, some more, some less; those of odd ones never do.
 RunReport even_shapes_are_rich(const SimulationOptions& one) {
   RunReport report = pretend(one);
@@ -286,9 +298,9 @@ TEST_F(CampaignFiles, ShardsMergeIntoTheWhole) {
   }
   auto merged = merge_campaigns(files);
   ASSERT_TRUE(merged.has_value()) << merged.error();
-  expect_alike(whole, merged->report);
+  expect_alike(whole, *merged);
   EXPECT_TRUE(whole.wall_seconds.has_value());
-  EXPECT_FALSE(merged->report.wall_seconds.has_value()) << "nobody ran them together";
+  EXPECT_FALSE(merged->wall_seconds.has_value()) << "nobody ran them together";
   EXPECT_TRUE(merged->gaps.empty());
   EXPECT_EQ(merge_campaigns({files[0], files[2]}).value().gaps,
             std::vector<std::string>{"2 of 3 shards are there, and not 2/3"});
@@ -300,7 +312,7 @@ TEST_F(CampaignFiles, ShardsMergeIntoTheWhole) {
   files.push_back(files.front());  // the same once more changes nothing
   merged = merge_campaigns(files);
   ASSERT_TRUE(merged.has_value()) << merged.error();
-  expect_alike(whole, merged->report);
+  expect_alike(whole, *merged);
 
   CampaignOptions other = campaign_of(31, [](const SimulationOptions& options) {
     RunReport report = pretend(options);
@@ -312,7 +324,7 @@ TEST_F(CampaignFiles, ShardsMergeIntoTheWhole) {
   files.push_back(other.file);
   merged = merge_campaigns(files);
   ASSERT_TRUE(merged.has_value()) << merged.error();
-  EXPECT_EQ(count_of(merged->report, FailureClass::determinism), 1u);
+  EXPECT_EQ(count_of(*merged, FailureClass::determinism), 1u);
 
   CampaignOptions harsh = campaign_of(3);
   harsh.simulation.setting = Setting::harsh;
@@ -320,6 +332,49 @@ TEST_F(CampaignFiles, ShardsMergeIntoTheWhole) {
   (void)run(harsh);
   files.push_back(harsh.file);
   EXPECT_FALSE(merge_campaigns(files).has_value()) << "campaigns of other options say nothing together";
+}
+
+// What one machine found at a run's end would be lost behind another one that did not, and what is missing be told to people only.
+TEST_F(CampaignFiles, MergeLosesNoFailureAndNoGap) {
+  for (const bool fails : {false, true}) {
+    CampaignOptions options = campaign_of(8, fails ? break_rules : pretend);
+    options.seeds.shards = 2;
+    options.file = file(fails ? "bad" : "good");
+    (void)run(options);
+  }
+  const CampaignReport merged = merge_campaigns({file("good"), file("bad")}).value();
+  EXPECT_EQ(merged.failures, 2u);
+  expect_alike(merged, merge_campaigns({file("bad"), file("good"), file("bad")}).value());
+  EXPECT_NE(to_junit(merged, {}, "").find("tests=\"4\" failures=\"3\""), std::string::npos);
+  EXPECT_NE(to_json(merged, {}).find("\"gaps\":[\"1 of 2 shards"), std::string::npos);
+}
+
+// Seeds that passed before the code was changed would count for it.
+TEST_F(CampaignFiles, GoOnWithTheirOwnBuildOnly) {
+  CampaignOptions options = campaign_of(3);
+  options.file = file("a");
+  (void)run(options);
+  const std::string before = content("a");
+  options.resume = true;
+  options.play = [](const SimulationOptions& one) {
+    RunReport report = pretend(one);
+    ++report.chain;
+    return report;
+  };
+  const auto resumed = run_campaign(options, {});
+  ASSERT_FALSE(resumed.has_value());
+  EXPECT_NE(resumed.error().find("another run in this build"), std::string::npos) << resumed.error();
+  EXPECT_EQ(content("a"), before);
+}
+
+// A report would name a trace that could not be written.
+TEST_F(CampaignFiles, OnlyTracesThatAreThereAreNamed) {
+  for (const bool possible : {false, true}) {
+    CampaignOptions options = campaign_of(3, break_rules);
+    options.simulation.cuts.storm = io::milliseconds(500);
+    options.trace_directory = possible ? directory_.string() : file("none");
+    EXPECT_EQ(run(options).failing.begin()->second.failure.trace, possible ? file("seed-3.trace") : "");
+  }
 }
 
 // A file that is damaged, or no campaign at all, would crash the reader or be counted as runs.
@@ -340,6 +395,9 @@ TEST_F(CampaignFiles, RefuseWhatTheyAreNot) {
   EXPECT_NE(refused("no json\n" + good), "");
   EXPECT_NE(refused(good.substr(0, head) + "{\"seed\":1}\n").find("line 2"), std::string::npos);
   EXPECT_NE(refused(good.substr(0, head) + std::string(kRunLineBytesMax + 1, 'x') + "\n"), "");
+  const std::string deep = "{\"a\":" + std::string(200'000, '[') + std::string(200'000, ']') + ",\"b\":1}\n";
+  EXPECT_NE(refused(deep), "");
+  EXPECT_NE(refused(good + deep), "");
   // Any one byte of it may be another.
   for (std::size_t i = 0; i < good.size(); ++i) {
     std::string bytes = good;

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 
+#include "harness/shallow_json.h"
 #include "harness/trial.h"
 
 namespace reel::harness {
@@ -187,7 +188,7 @@ std::string RunLineWriter::line(const RunRecord& record) {
 
 std::expected<RunRecord, std::string> RunLineReader::read(std::string_view line) {
   if (line.size() > kRunLineBytesMax) return std::unexpected("it is longer than any that is written");
-  const Json json = Json::parse(line, nullptr, false);
+  const Json json = parse_shallow_json(line);
   if (!json.is_object()) return std::unexpected("it is not an object of JSON");
   try {
     RunRecord record;

@@ -104,6 +104,7 @@ RunRecord do_job(const SimulationOptions& options, const Play& play, const Job& 
   const RunReport again = play(one);
   record.repeated = again.chain == record.chain;
   if (!record.repeated) record.failure = explain_difference(one, record.chain, again.chain);
+  if (!record.failure) record.failure = record_of(again).failure;  // at its end, which no chain covers
   return record;
 }
 

@@ -47,6 +47,7 @@ struct MergeCommand {
   std::string junit;
   bool json = false;
   bool matrix = false;
+  bool partial = false;
 
   Exit run() const;
 };
@@ -58,7 +59,7 @@ Exit exit_of(const CampaignReport& report, const std::vector<std::string>& missi
   if (any(FailureClass::determinism)) return Exit::determinism;
   if (any(FailureClass::safety)) return Exit::finding;
   if (any(FailureClass::liveness)) return Exit::liveness;
-  if (!missing.empty()) return Exit::finding;
+  if (!missing.empty() || !report.gaps.empty()) return Exit::finding;
   return report.interrupted ? Exit::interrupted : Exit::ok;
 }
 
@@ -114,6 +115,12 @@ void print_report(const CampaignReport& report, const std::vector<std::string>& 
                kind.seeds > 1 ? fmt::format(" [{} seeds, the first is {}]", kind.seeds, kind.first_seed) : "",
                kind.failure.trace.empty() ? "" : " (" + kind.failure.trace + ")");
   }
+  if (report.undecided() > 0) {
+    fmt::print(
+        "{} of them had a history that the checker of linearizability gave up on: only the oracles have "
+        "judged those\n",
+        report.undecided());
+  }
   for (const std::string& fault : missing) {
     fmt::print("{} never happened or was never noticed: the campaign proves nothing about it\n", fault);
   }
@@ -123,7 +130,7 @@ void print_report(const CampaignReport& report, const std::vector<std::string>& 
 std::string command_of(const SimulationOptions& simulation) {
   std::string command = "reel sim";
   for (const auto& [key, value] : simulation.to_map()) {
-    command.append(" --").append(key).append(" ").append(value);
+    command.append(" --").append(key).append(" ").append(value.empty() ? "none" : value);
   }
   return command;
 }
@@ -134,18 +141,23 @@ struct Telling {
   std::string junit;
 };
 
+// Before anything is run for it.
+void demand_room_for(const std::string& junit) {
+  if (!junit.empty() && !std::ofstream(junit, std::ios::trunc)) refuse("cannot write '" + junit + "'");
+}
+
 Exit tell(const CampaignReport& report, const Telling& how) {
   const std::vector<std::string> missing = missing_faults(report);
-  if (!how.junit.empty()) {
-    std::ofstream out(how.junit, std::ios::binary | std::ios::trunc);
-    out << to_junit(report, missing, command_of(report.simulation));
-    if (!out.flush()) refuse("cannot write '" + how.junit + "'");
-  }
   if (how.json) {
     fmt::print("{}\n", to_json(report, missing));
   } else {
     print_report(report, missing);
     if (how.matrix) fmt::print("\n{}", matrix_of(report));
+  }
+  if (!how.junit.empty()) {
+    std::ofstream out(how.junit, std::ios::binary | std::ios::trunc);
+    out << to_junit(report, missing, command_of(report.simulation));
+    if (!out.flush()) refuse("cannot write '" + how.junit + "'");
   }
   return exit_of(report, missing);
 }
@@ -160,6 +172,7 @@ CampaignOptions SimCommand::campaign() const {
   if (minutes < 0) misuse("--minutes must not be negative");
   if (minutes > 0 && seeds.empty()) options.seeds.last = kNoLastSeed;
   parse_shard(shard, options.seeds);
+  if (resume.empty() && options.seeds.count() == 0) misuse("--shard " + shard + " has none of so few seeds");
   options.strategy = which.known_strategy();
   options.minutes = minutes;
   options.jobs = processes_of(jobs);
@@ -212,6 +225,7 @@ Exit SimCommand::run() const {
   if (!trace.empty())
     misuse("--trace records one run: give --seed; for failing runs of a campaign use --traces");
   const CampaignOptions options = campaign();
+  demand_room_for(junit);
   std::signal(SIGINT, [](int) { interrupt_campaign(); });
   std::signal(SIGTERM, [](int) { interrupt_campaign(); });
   Display display;
@@ -219,6 +233,11 @@ Exit SimCommand::run() const {
   show_done();
   if (!report) refuse(report.error());
   const Exit exit = tell(*report, {json, matrix, junit});
+  for (const auto& [signature, kind] : report->failing) {
+    if (traces.empty() || !kind.failure.trace.empty() || kind.failure.kind == FailureClass::crash) continue;
+    fmt::print(stderr, "seed {} has no trace in '{}': --seed with --trace records one, or says why not\n",
+               kind.seed, traces);
+  }
   if (report->interrupted && !options.file.empty()) {
     fmt::print(stderr, "`reel sim --resume {}` goes on\n", options.file);
   }
@@ -226,10 +245,11 @@ Exit SimCommand::run() const {
 }
 
 Exit MergeCommand::run() const {
-  const auto merged = merge_campaigns(files);
+  auto merged = merge_campaigns(files);
   if (!merged) refuse(merged.error());
   for (const std::string& gap : merged->gaps) fmt::print(stderr, "not the whole campaign: {}\n", gap);
-  return tell(merged->report, {json, matrix, junit});
+  if (partial) merged->gaps.clear();
+  return tell(*merged, {json, matrix, junit});
 }
 
 }  // namespace
@@ -241,7 +261,8 @@ void add_sim(CLI::App& app, Run& run) {
       "         reel sim --seeds 1..100000 --shard 2/3 --file two.campaign\n\n"
       "Exit status: 0 no failure, 1 safety was broken (or a fault was never noticed), 3 liveness, 4 the same "
       "seed\n"
-      "was two runs, 5 a run died or never ended, 130 interrupted without a failure so far.");
+      "was two runs, 5 a run died or never ended, 130 interrupted without a failure so far.\n"
+      "--seed runs in this very process, for debuggers: it dies with its run, and has no limit of time.");
   auto state = std::make_shared<SimCommand>();
   state->flags.add_to(*command);
   state->which.add_to(*command, "one seed; for a range --seeds");
@@ -268,19 +289,26 @@ void add_sim(CLI::App& app, Run& run) {
   command->add_flag("--matrix", state->matrix,
                     "also print which fault struck in which phase and role of a replica");
   CLI::App* merge = command->add_subcommand("merge", "Several campaign files as one report");
-  merge->footer("Example: reel sim merge one.campaign two.campaign three.campaign --json");
+  merge->footer(
+      "Example: reel sim merge one.campaign two.campaign three.campaign --json\n\n"
+      "Exit status: as of `reel sim`; 1 also if shards or seeds are missing.");
   auto merging = std::make_shared<MergeCommand>();
   merge->add_option("FILE", merging->files, "campaign files, of the same options")->required();
   merge->add_flag("--json", merging->json, "end with one JSON object");
   merge->add_flag("--matrix", merging->matrix,
                   "also print which fault struck in which phase and role of a replica");
   merge->add_option("--junit", merging->junit, "write a report of JUnit's XML into this file");
+  merge->add_flag("--partial", merging->partial, "shards or seeds that are missing are no failure");
   command->require_subcommand(0, 1);
   command->callback([state, merging, command, merge, &run] {
     for (const char* flag : {"--minutes", "--shard", "--cpu-seconds", "--file", "--resume", "--traces"}) {
       if (command->count(flag) > 0) state->of_campaigns = flag;
     }
-    run = [state, merging, is_merge = merge->parsed()] { return is_merge ? merging->run() : state->run(); };
+    const bool misplaced = !command->parse_order().empty();
+    run = [state, merging, misplaced, is_merge = merge->parsed()] {
+      if (is_merge && misplaced) misuse("the options of `reel sim merge` stand behind `merge`");
+      return is_merge ? merging->run() : state->run();
+    };
   });
 }
 

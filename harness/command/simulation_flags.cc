@@ -49,6 +49,8 @@ SimulationOptions SimulationFlags::options() const {
       options.faults->push_back(which);
       possible = possible || options.mode == Mode::unbounded || !sim::only_unbounded(which);
     }
+    if (options.setting == Setting::calm && set->any())
+      misuse("a calm run has no faults: give another --setting");
     if (!possible) misuse("--faults names only what a bounded run never has: give --mode unbounded");
   }
   if (!wire.empty()) {

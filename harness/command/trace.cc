@@ -163,10 +163,13 @@ Exit ReplayCommand::show_state(const sim::Trace& trace) const {
 void print_futures(const Futures& futures) {
   constexpr std::uint32_t kBar = 40;
   const std::uint32_t length = futures.count == 0 ? 0 : futures.alike * kBar / futures.count;
-  fmt::print(
-      "{:>9}  {:>12.6f} s  {:>4} of {:<4} {:<40}  {}\n", futures.events,
-      static_cast<double>(futures.time.ns) / 1e9, futures.alike, futures.count, std::string(length, '#'),
-      futures.failed > futures.alike ? fmt::format("{} in other ways", futures.failed - futures.alike) : "");
+  std::string rest;
+  if (futures.failed > futures.alike) rest = fmt::format("{} in other ways", futures.failed - futures.alike);
+  if (futures.unended > 0)
+    rest += fmt::format("{}{} without an end", rest.empty() ? "" : ", ", futures.unended);
+  fmt::print("{:>9}  {:>12.6f} s  {:>4} of {:<4} {:<40}  {}\n", futures.events,
+             static_cast<double>(futures.time.ns) / 1e9, futures.alike, futures.count,
+             std::string(length, '#'), rest);
 }
 
 Exit ReplayCommand::show_futures(const sim::Trace& trace) const {
@@ -177,20 +180,25 @@ Exit ReplayCommand::show_futures(const sim::Trace& trace) const {
   std::map<std::string, std::uint32_t> signatures;
   for (const std::string& signature : found.signatures) ++signatures[signature];
   if (json) {
-    const nlohmann::ordered_json object{{"trace", paths.front()}, {"events", found.events},
-                                        {"futures", found.count}, {"failed", found.failed},
-                                        {"alike", found.alike},   {"signatures", signatures}};
+    const nlohmann::ordered_json object{{"trace", paths.front()},  {"events", found.events},
+                                        {"futures", found.count},  {"failed", found.failed},
+                                        {"alike", found.alike},    {"unended", found.unended},
+                                        {"signatures", signatures}};
     fmt::print("{}\n", object.dump());
     return Exit::ok;
   }
   fmt::print("{}\n{} futures from here: {} fail, {} of them as the trace does\n", found.last, found.count,
              found.failed, found.alike);
   for (const auto& [signature, count] : signatures) fmt::print("  {:>4}  {}\n", count, signature);
+  if (found.unended > 0) fmt::print("  {:>4}  came to no end: they may fail or not\n", found.unended);
   return Exit::ok;
 }
 
 Exit ReplayCommand::show_culprit(const sim::Trace& trace) const {
   if (!trace.failure) refuse(paths.front() + " is of a run that does not fail: there is no culprit");
+  if (ends_its_process(trace))
+    refuse(paths.front() +
+           " is of a run that dies or never ends, and would take the search with it: use --fork with --at");
   const auto past = past_of(trace);
   if (!past) refuse(paths.front() + ": " + past.error());
   CulpritOptions options;
@@ -206,7 +214,10 @@ Exit ReplayCommand::show_culprit(const sim::Trace& trace) const {
     nlohmann::ordered_json object{{"trace", paths.front()}, {"event", after.events}, {"last", after.last}};
     object["curve"] = nlohmann::ordered_json::array();
     for (const Futures& point : found.curve)
-      object["curve"].push_back({{"events", point.events}, {"futures", point.count}, {"alike", point.alike}});
+      object["curve"].push_back({{"events", point.events},
+                                 {"futures", point.count},
+                                 {"alike", point.alike},
+                                 {"unended", point.unended}});
     fmt::print("{}\n", object.dump());
     return Exit::ok;
   }
@@ -261,8 +272,9 @@ Exit ReplayCommand::travel() const {
   if (json && (steps || !until.empty())) misuse("--until and --step show text for people: leave out --json");
   const sim::Trace trace = trace_at(paths.front());
   if (is_exploration(trace)) return travel_in_counterexample(trace);
+  // On the way to a moment the run is held against the records, if there are any before it.
+  if (until.empty() || trace.skipped > 0) demand_the_same_run(paths.front(), trace);
   if (!until.empty()) return show_state(trace);
-  demand_the_same_run(paths.front(), trace);
   if (culprit) return show_culprit(trace);
   if (!at.empty()) return show_futures(trace);
   const auto stepped = step_through(trace, STDIN_FILENO);
