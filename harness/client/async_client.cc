@@ -115,6 +115,19 @@ class LoopFlushes final : public real::Reactor {
   kj::Promise<void> done_ = nullptr;  // may be the one that runs
 };
 
+// A promise would keep what a callback throws, where nobody looks: the client would stand in the middle of a turn, for ever.
+class Unthrowing final : public io::Host {
+ public:
+  explicit Unthrowing(io::Host& host) : host_(host) {}
+  void on_start() noexcept override { host_.on_start(); }
+  void on_wake() noexcept override { host_.on_wake(); }
+  void on_reply(io::CallId call, io::Parcel body) noexcept override { host_.on_reply(call, std::move(body)); }
+  void on_call_failed(io::CallId call) noexcept override { host_.on_call_failed(call); }
+
+ private:
+  io::Host& host_;
+};
+
 std::expected<std::string, Error> token_of(const ConnectOptions& options) {
   if (!options.token.empty()) return options.token;
   if (options.token_file.empty()) {
@@ -295,11 +308,13 @@ class AsyncClient::Inside {
     with.submitter.retry_min = span_of(options.retry_min);
     with.submitter.retry_max = span_of(options.retry_max);
     client_ = std::make_unique<client::Client>(ports_, wire::kClientCallCodec, std::move(with));
-    clock_.attach(client_.get());
-    remote_.attach(client_.get());
-    client_->on_start();
+    host_.emplace(*client_);
+    clock_.attach(&*host_);
+    remote_.attach(&*host_);
+    host_->on_start();
   }
 
+  void pump() noexcept { client_->pump(); }  // as in Unthrowing
   client::Client& client() { return *client_; }
   const client::Client& client() const { return *client_; }
   io::ClusterId cluster() const { return cluster_; }
@@ -372,6 +387,7 @@ class AsyncClient::Inside {
   std::vector<NodeId> nodes_;
   std::vector<kj::Own<kj::PromiseFulfiller<void>>> waiting_;
   std::unique_ptr<client::Client> client_;
+  std::optional<Unthrowing> host_;
 };
 
 Outcome AsyncClient::Inside::outcome_of(const client::SubmitOutcome& outcome, const Attempts& attempts) {
@@ -543,7 +559,7 @@ std::expected<void, Error> AsyncClient::mount(std::uint32_t partition, Mount mou
     return std::unexpected(error_of(Error::Code::mounted_already, "partition " + std::to_string(partition) +
                                                                       " is mounted, or not unmounted yet"));
   }
-  inside_->client().pump();
+  inside_->pump();
   return {};
 }
 
@@ -551,7 +567,7 @@ kj::Promise<void> AsyncClient::unmount(std::uint32_t partition) {
   auto pair = kj::newPromiseAndFulfiller<void>();
   const auto gone = shared(kj::mv(pair.fulfiller));
   if (!inside_->client().unmount(group_of(partition), [gone] { gone->fulfill(); })) gone->fulfill();
-  inside_->client().pump();
+  inside_->pump();
   return kj::mv(pair.promise);
 }
 
@@ -563,7 +579,7 @@ std::optional<ViewState> AsyncClient::view(std::uint32_t partition) const {
 
 bool AsyncClient::resume(std::uint32_t partition, Verdict verdict) {
   const bool resumed = inside_->client().resume(group_of(partition), static_cast<client::Verdict>(verdict));
-  inside_->client().pump();
+  inside_->pump();
   return resumed;
 }
 
@@ -587,7 +603,7 @@ std::expected<void, Error> AsyncClient::join(ReaderGroup group) {
         error_of(Error::Code::mounted_already,
                  "this client is a member of reader group '" + name + "', or has not left it yet"));
   }
-  inside_->client().pump();
+  inside_->pump();
   return {};
 }
 
@@ -597,19 +613,19 @@ kj::Promise<bool> AsyncClient::leave(const std::string& group, std::chrono::mill
   const bool leaves =
       inside_->client().leave(group, span_of(timeout), [left](bool known) { left->fulfill(bool(known)); });
   if (!leaves) left->fulfill(false);
-  inside_->client().pump();
+  inside_->pump();
   return kj::mv(pair.promise);
 }
 
 void AsyncClient::done(const std::string& group, const Share& share, std::uint64_t next) {
   inside_->client().done(group, group_of(share.partition), Epoch(share.epoch), TxnId(next));
-  inside_->client().pump();
+  inside_->pump();
 }
 
 bool AsyncClient::resume(const std::string& group, std::uint32_t partition, Verdict verdict) {
   const bool resumed =
       inside_->client().resume(group, group_of(partition), static_cast<client::Verdict>(verdict));
-  inside_->client().pump();
+  inside_->pump();
   return resumed;
 }
 
@@ -650,13 +666,13 @@ std::expected<AsyncClient::Submitted, Error> AsyncClient::submit(Transaction tra
   const auto taken =
       inside_->client().submit(inside_->submission_of(std::move(transaction), std::move(ended)));
   REEL_CHECK(taken.has_value());
-  inside_->client().pump();
+  inside_->pump();
   return Submitted{taken->value, kj::mv(pair.promise)};
 }
 
 void AsyncClient::cancel(std::uint64_t number) {
   inside_->client().cancel(client::SubmissionId(number));
-  inside_->client().pump();
+  inside_->pump();
 }
 
 kj::Promise<void> AsyncClient::when_room() { return inside_->when_room(); }
@@ -665,7 +681,7 @@ kj::Promise<bool> AsyncClient::flush(bool applied, std::chrono::milliseconds tim
   auto pair = kj::newPromiseAndFulfiller<bool>();
   auto done = shared(kj::mv(pair.fulfiller));
   inside_->client().flush(applied, span_of(timeout), [done](bool well) { done->fulfill(bool(well)); });
-  inside_->client().pump();
+  inside_->pump();
   return kj::mv(pair.promise);
 }
 
@@ -708,7 +724,7 @@ kj::Promise<std::expected<std::uint64_t, Error>> AsyncClient::high_water(std::ui
   Asked<std::uint64_t> asked;
   inside_->client().high_water(group_of(partition), linearizable, span_of(timeout),
                                asked.answer([](TxnId id) { return id.value; }));
-  inside_->client().pump();
+  inside_->pump();
   return kj::mv(asked.promise);
 }
 
@@ -721,7 +737,7 @@ kj::Promise<std::expected<QueryAnswer, Error>> AsyncClient::query(std::uint32_t 
                           asked.answer([](const QueryResult& result) {
                             return QueryAnswer{std::string(result.answer.text()), result.applied.value};
                           }));
-  inside_->client().pump();
+  inside_->pump();
   return kj::mv(asked.promise);
 }
 
@@ -732,7 +748,7 @@ kj::Promise<std::expected<std::optional<Found>, Error>> AsyncClient::lookup(
                            asked.answer([](const std::optional<CommittedRecord>& record) {
                              return record ? std::optional(found_of(*record)) : std::nullopt;
                            }));
-  inside_->client().pump();
+  inside_->pump();
   return kj::mv(asked.promise);
 }
 
@@ -751,7 +767,7 @@ kj::Promise<std::expected<Resolution, Error>> AsyncClient::resolve(std::uint32_t
                               }
                               return resolution;
                             }));
-  inside_->client().pump();
+  inside_->pump();
   return kj::mv(asked.promise);
 }
 static_assert(static_cast<int>(Resolution::Kind::undecided) == static_cast<int>(ResolveOutcome::undecided));
@@ -762,7 +778,7 @@ kj::Promise<void> AsyncClient::close(std::chrono::milliseconds timeout) {
   auto pair = kj::newPromiseAndFulfiller<void>();
   const auto closed = shared(kj::mv(pair.fulfiller));
   inside_->client().close(span_of(timeout), [closed] { closed->fulfill(); });
-  inside_->client().pump();
+  inside_->pump();
   return kj::mv(pair.promise);
 }
 

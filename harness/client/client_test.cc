@@ -1,14 +1,17 @@
 #include "reel/client.h"
 
 #include <gtest/gtest.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <csignal>
 #include <future>
 #include <map>
 #include <mutex>
 #include <set>
+#include <stdexcept>
 #include <thread>
 #include <vector>
 
@@ -362,6 +365,19 @@ TEST(BlockingClient, TellsOfWhatItRefusesWithinACallback) {
   };
   again();
   EXPECT_EQ(done.get_future().get(), 200'000);
+}
+
+// What a callback throws could be swallowed, and whoever waits for the client then waits for ever.
+TEST(BlockingClient, ACallbackThatThrowsEndsTheProcess) {
+  const ConnectOptions options = server().options();
+  const auto throws = [&options] {
+    alarm(60);
+    const auto client = Client::connect(options).value();
+    Transaction one = saying("thrown", 1);
+    one.on_committed = [](const auto&...) { throw std::runtime_error("thrown"); };
+    [[maybe_unused]] const Outcome outcome = client->submit(std::move(one)).wait();
+  };
+  EXPECT_EXIT(throws(), ::testing::KilledBySignal(SIGABRT), "");
 }
 
 // A partition without room would hold up those who write to another one.
