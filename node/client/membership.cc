@@ -43,12 +43,11 @@ Membership::Membership(const JoinOptions& options, std::vector<NodeId> nodes, Me
 void Membership::settle(const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end) {
   tell_changes();
   take_in();
-  // From where the last turn ended, once around; one at least, whatever else this client applies.
+  // From where the last turn ended, once around; one transaction at least, whatever else this client applies.
   auto at = shares_.upper_bound(std::exchange(last_served_, GroupId()));
   for (std::size_t left = shares_.size(); left > 0; --left, ++at) {
     if (at == shares_.end()) at = shares_.begin();
-    apply_some(at->second, now, apply_max, turn_end);
-    if (turn_end.is_over()) {
+    if (apply_some(at->second, now, apply_max, turn_end) && turn_end.is_over()) {
       last_served_ = at->first;
       break;
     }
@@ -89,16 +88,20 @@ void Membership::take_in() {
                 });
 }
 
-void Membership::apply_some(Share& share, const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end) {
+// False: none was passed.
+bool Membership::apply_some(Share& share, const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end) {
+  bool any = false;
   for (std::uint32_t i = 0; i < apply_max && !leaving_; ++i) {
     const auto passed = share.applier.apply_one(now);
     if (!passed) break;
     this->passed(share, *passed);
+    any = true;
     if (turn_end.has_come()) break;
   }
   if (share.applier.take_news() && options_.on_stopped) {
     options_.on_stopped(share.applier.group(), view_of(share.applier));
   }
+  return any;
 }
 
 void Membership::passed(Share& share, const Applier::Passed& passed) {

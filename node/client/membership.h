@@ -102,7 +102,7 @@ class Membership {
 
   void tell_changes();
   void take_in();
-  void apply_some(Share& share, const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end);
+  bool apply_some(Share& share, const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end);
   void passed(Share& share, const Applier::Passed& passed);
   static ViewState view_of(const Applier& applier);
 

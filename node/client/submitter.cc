@@ -127,7 +127,7 @@ void Submitter::set_deadline(SubmitId id, Request& request, io::Instant deadline
 
 void Submitter::drop_record(Request& request) {
   bytes_ -= request.record.size();
-  request.record = {};
+  request.record = std::vector<std::byte>();  // with its memory
 }
 
 // Takes it out of the queue that its state says.
@@ -564,9 +564,11 @@ void Submitter::on_error(const Sent& sent, const CallError& error, const io::Now
     case ErrorCode::no_common_version:
     case ErrorCode::no_such_partition: break;
   }
-  for (const SubmitId id : sent.submits) {  // this call was not taken; an earlier copy may have been
+  // This call was not taken; an earlier copy may have been, and so may the append that a resolve asks about.
+  for (const SubmitId id : sent.submits) {
     const auto found = requests_.find(id);
-    if (found != requests_.end() && !found->second.repeated) found->second.exposed = false;
+    if (sent.what == Sent::What::append && found != requests_.end() && !found->second.repeated)
+      found->second.exposed = false;
   }
   fail(error, out);
 }

@@ -257,6 +257,16 @@ TEST(Submitter, TheAppendsOwnAnswerCountsWhileItIsResolved) {
   EXPECT_EQ(bench.only_outcome().kind, Kind::committed);
 }
 
+// A node that refuses to tell says nothing of the append, which another one may have taken.
+TEST(Submitter, IsUnknownWhenResolvingIsRefused) {
+  Bench bench;
+  bench.submit(1000);
+  bench.open();
+  ASSERT_EQ(bench.pump(1).size(), 1u);
+  bench.reply(bench.pump(1000).at(0), error(ErrorCode::unauthorized), 1001);
+  EXPECT_EQ(bench.only_outcome().kind, Kind::unknown);
+}
+
 // If nobody answers, the submit could hang, or claim what it cannot know.
 TEST(Submitter, IsUnknownWhenNotEvenResolvingIsAnswered) {
   Bench bench;
