@@ -62,8 +62,9 @@ std::optional<io::Duration> Admission::refuses(const SessionId& session, std::ui
 
 bool Admission::fits(const Held& held, std::uint64_t cost, std::uint64_t most) const {
   if (calls_ == 0) return true;
-  if (calls_ >= options_.calls_max || bytes_ + cost > most) return false;
-  if (held.calls == 0) return true;
+  if (calls_ >= options_.calls_max) return false;
+  // A large call would wait for ever for a queue that a trickle of small ones never leaves empty.
+  if (held.calls == 0) return bytes_ + cost <= most || bytes_ <= most / kReserve;
   const std::uint64_t shared = most - most / kReserve;
   if (bytes_ + cost > shared) return false;
   return held.bytes + cost <= kShare * (shared - bytes_ - cost) &&

@@ -195,5 +195,14 @@ TEST(Admission, TellsEachRefusedCallATimeOfItsOwn) {
   EXPECT_LE(*retry, io::milliseconds(700));
 }
 
+// A call above the limit could wait for an empty queue, which small ones never leave; or any number of large ones come in.
+TEST(Admission, ATrickleDoesNotKeepALargeCallOut) {
+  Admission admission(small_queues());
+  ASSERT_FALSE(admission.refuses(session(1), 100, at(0)));
+  const std::uint64_t large = 2 * admission.limit();
+  EXPECT_FALSE(admission.refuses(session(2), large, at(0)));
+  EXPECT_TRUE(admission.refuses(session(3), large, at(0)));
+}
+
 }  // namespace
 }  // namespace reel::node

@@ -288,7 +288,10 @@ bool Group::propose(Context& context) {
   }
   if (!may_propose(context)) return refused;
   if (std::exchange(inherits_, false)) take_over(context);
-  bool any = coordinator_ && propose_commands(context);
+  // By turns: there is seldom room for two entries at once, and commands may never pause.
+  const auto last = coordinator_ ? core_.at(core_.last_index()) : std::nullopt;
+  const bool appends_first = last && last->kind == EntryKind::cluster && !context.lacks_space;
+  bool any = coordinator_ && !appends_first && propose_commands(context);
   if (context.lacks_space) {  // the queue waits for whoever leads next
     if (any) answer_waiters(context);
     return any || refused;
@@ -311,6 +314,7 @@ bool Group::propose(Context& context) {
     taken_.clear();
     any = true;
   }
+  if (appends_first) any = propose_commands(context) || any;
   if (any) answer_waiters(context);  // repeated requests whose original is applied
   return any;
 }

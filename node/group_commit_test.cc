@@ -66,5 +66,18 @@ TEST_F(GroupCommit, WhoeverWasAnsweredMayJoinThoseWhoWaited) {
   EXPECT_LT(pair_.time() - answered, io::milliseconds(2));
 }
 
+TEST_F(GroupCommit, CommandsThatNeverPauseLeaveRoomForAppends) {
+  // Each entry of commands could be one more that little has to wait for: on partition 0, beside many readers, for ever.
+  pair_.cut = false;
+  const Index before = core().last_index();
+  for (std::uint64_t turn = 1; turn < 300; ++turn) {
+    pair_.order(leader_, RetentionCall{GroupId(1), HistoryLimits{turn << 30, {}}});
+    if (turn == 50) pair_.ask(leader_);
+    pair_.go_on();
+  }
+  EXPECT_GT(core().commit(), before + 10);
+  EXPECT_EQ(leader_.node.group(GroupId(1))->status().high_water, TxnId(1));
+}
+
 }  // namespace
 }  // namespace reel::node

@@ -116,6 +116,10 @@ class Pair {
     call.block = Bytes::copy_of(std::exchange(call_block_, {}));
     step(replica, Request{io::CallId(sequence_), io::Rights::append, test_parcel(ClientCall(call))});
   }
+  // As an operator; likewise.
+  void order(Replica& replica, const ClientCall& call) {
+    step(replica, Request{io::CallId(--orders_), io::Rights::admin, test_parcel(call)});
+  }
   void append() {
     ask(leader());
     for (int i = 0; i < 30; ++i) go_on();
@@ -152,6 +156,7 @@ class Pair {
   io::Now now_{};
   std::deque<Message> messages_;
   std::uint64_t sequence_ = 0;
+  std::uint64_t orders_ = UINT32_MAX;  // numbers their calls, downward
   std::vector<std::byte> call_block_;
 };
 

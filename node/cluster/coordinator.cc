@@ -220,7 +220,11 @@ void Coordinator::on_cancelled(std::span<const io::CallId> calls) {
 // ---- leading
 
 void Coordinator::raise_low_water(const std::vector<LowWater>& marks) {
-  if (!leads_ || !queue_.empty()) return;
+  const auto raises = [](const Queued& queued) {
+    const Command* command = std::get_if<Command>(&queued.what);
+    return command != nullptr && std::holds_alternative<RaiseLowWater>(*command);
+  };
+  if (!leads_ || std::ranges::any_of(queue_, raises)) return;
   for (const LowWater& mark : marks) {
     queue_.push_back({io::CallId(), Command(RaiseLowWater{partitions(), mark.group, mark.next})});
   }

@@ -78,7 +78,7 @@ class Coordinator {
   // Leadership ended: nothing more is proposed, and whoever waits is told.
   void follow(Answers& out);
   void on_cancelled(std::span<const io::CallId> calls);  // in order
-  // What is before these transactions is to be dropped, if no reader group needs it. Nothing happens while something else waits
+  // What is before these transactions is to be dropped, if no reader group needs it. Nothing happens while earlier marks wait
   // to be proposed: then it is said again.
   void raise_low_water(const std::vector<LowWater>& marks);
   // Who needs history that is to go by its limits, as this node sees it: for answers. Empty: nobody.

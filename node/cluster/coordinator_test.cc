@@ -293,7 +293,8 @@ TEST_F(CoordinatorTest, HistoryIsLimitedAsSaid) {
 }
 
 TEST_F(CoordinatorTest, LowWaterMarksAreProposedOneRoundAtATime) {
-  // Without a majority they would pile up without a bound.
+  // Without a majority they would pile up without a bound; behind calls that never pause, they would never rise.
+  call(1, RetentionCall{GroupId(1), HistoryLimits{1, {}}});
   coordinator.raise_low_water({{GroupId(1), TxnId(5)}, {GroupId(2), TxnId(7)}});
   coordinator.raise_low_water({{GroupId(1), TxnId(6)}});
   settle();
