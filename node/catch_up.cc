@@ -9,7 +9,7 @@ namespace {
 
 // Of one segment that is brought: a bound for its index, which costs nothing where it is not reached.
 constexpr std::uint32_t kBlocksEnough = 1u << 14;
-// Every node saves its own states: whoever had the one that was begun may not be the first who is asked for the rest.
+// Every node saves its own states: whoever had the one that was begun may be slow, or not the first who is asked for the rest.
 constexpr std::uint32_t kRefusalsMax = 4;
 
 }  // namespace
@@ -41,12 +41,21 @@ std::optional<ArchiveRequest> CatchUp::question() const {
   return ArchiveRequest{false, (segment_ ? segment_->end() : history_).entry.index + 1, 0};
 }
 
-bool CatchUp::take(const ArchiveReply& reply, DiskQueue& out) {
+bool CatchUp::take(NodeId from, const ArchiveReply& reply, DiskQueue& out) {
   const auto asked = question();
   if (!asked || reply.snapshot != asked->snapshot || reply.block != asked->block) return false;
   const bool is_later = reply.snapshot && reply.block == 0 && reply.index > asked->index;
   if (reply.index != asked->index && !is_later) return false;
   if (is_later && snapshot_file_) return drop_snapshot(out);  // of which no block has come yet
+  const bool somebody_had_it = source_ != NodeId() || resumed();
+  if (reply.blocks.empty() && somebody_had_it && from != source_ && ++refusals_ < kRefusalsMax) return false;
+  if (!take_answer(reply, out)) return false;
+  source_ = from;
+  refusals_ = 0;
+  return true;
+}
+
+bool CatchUp::take_answer(const ArchiveReply& reply, DiskQueue& out) {
   if (reply.snapshot) return take_snapshot(reply, out);
   if (reply.blocks.empty() && segment_ && segment_bytes_ > 0) {  // that was all there is
     step_ = Step::sealing_history;
@@ -67,7 +76,6 @@ bool CatchUp::take(const ArchiveReply& reply, DiskQueue& out) {
 // ---- the snapshot
 
 bool CatchUp::take_snapshot(const ArchiveReply& reply, DiskQueue& out) {
-  if (reply.blocks.empty() && resumed() && block_ == resumed_at_ && ++refusals_ < kRefusalsMax) return false;
   if (reply.blocks.empty() && snapshot_file_) return drop_snapshot(out);
   if (reply.blocks.empty() || (!snapshot_file_ && !begin_snapshot(reply, out))) return false;
   bool any = false;

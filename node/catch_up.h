@@ -1,6 +1,6 @@
 // CatchUp: brings what this node lacks from the sealed files of another one: the newest snapshot of a partition's state, and
 // the history between the end of its own and that (Raft §7). It asks for one thing at a time, as it lies in the other's files,
-// and goes on with whoever answers; what became durable stays, so an interruption costs the segment that was being made, and
+// and goes on with whoever answers: that another one lacks it says little. What became durable stays, so an interruption costs the segment that was being made, and
 // nothing that is whole of a snapshot.
 //
 // Invariants
@@ -39,15 +39,18 @@ class CatchUp {
     if (step_ == Step::snapshot && !snapshot_file_) wanted_ = offered;
   }
   // The snapshot alone will do: what is missing of history is brought later, if anybody has it (mender.h).
-  // Before the first question.
+  // A segment that has begun to come is brought to its end.
   void leave_history_out() {
     with_history_ = false;
-    if (step_ == Step::history) step_ = Step::whole;
+    if (step_ == Step::history && !segment_) step_ = Step::whole;
   }
+  bool brings_history() const { return with_history_ && step_ == Step::history; }
+  // Who brought something last; nobody, before that.
+  NodeId source() const { return source_; }
   // What to ask next; nothing while the disk is behind, and at the end.
   [[nodiscard]] std::optional<ArchiveRequest> question() const;
   // True if it was an answer to the question, and said something.
-  bool take(const ArchiveReply& reply, DiskQueue& out);
+  bool take(NodeId from, const ArchiveReply& reply, DiskQueue& out);
   // False if the result is not one of its own.
   bool on_disk(const io::DiskResult& result, DiskQueue& out);
   // What has become whole and durable since the last call, in order.
@@ -70,6 +73,7 @@ class CatchUp {
     giving_up,
     failed
   };
+  bool take_answer(const ArchiveReply& reply, DiskQueue& out);
   bool take_snapshot(const ArchiveReply& reply, DiskQueue& out);
   bool drop_snapshot(DiskQueue& out);
   bool begin_snapshot(const ArchiveReply& reply, DiskQueue& out);
@@ -92,7 +96,8 @@ class CatchUp {
   std::uint32_t block_ = 0;     // of it, that comes next
   bool resumes_ = false;        // until it is known which are there
   std::uint32_t resumed_at_ = 0;
-  std::uint32_t refusals_ = 0;  // since then, of whoever does not have it
+  NodeId source_;
+  std::uint32_t refusals_ = 0;  // in a row, of others than the source
   std::uint64_t segment_bytes_ = 0;
   segments::Decompressor decompressor_;
   std::optional<segments::SnapshotWriter> snapshot_file_;

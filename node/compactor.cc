@@ -124,8 +124,9 @@ void Compactor::begin_snapshot(DiskQueue& out) {
 void Compactor::start_snapshot(DiskQueue& out) {
   const segments::SnapshotFacts facts{group_, written_, encode_configuration_at(configuration_),
                                       state_.log.digest()};
-  snapshot_.emplace(stamp_, facts, segments::bound_of_stream(saver_->bytes_bound(), options_.writer),
-                    options_.writer, replaces_);
+  const segments::WriterOptions writer = segments::options_for_stream(saver_->bytes_bound(), options_.writer);
+  snapshot_.emplace(stamp_, facts, segments::bound_of_stream(saver_->bytes_bound(), writer), writer,
+                    replaces_);
   snapshot_->start(out);
 }
 

@@ -14,6 +14,7 @@ using segments::FileKind;
 using segments::Shelf;
 
 constexpr GroupId kGroup{4};
+constexpr NodeId kOther{2};
 const raft::ConfigurationAt kConfiguration{Index(), {{NodeId(1), NodeId(2), NodeId(3)}, {}, {}}};
 
 std::uint64_t draw(std::uint64_t a, std::uint64_t b, std::uint64_t limit) {
@@ -222,7 +223,7 @@ void bring(CatchUp& catch_up, Shelf& from, Shelf& to, std::size_t blocks_max) {
   to.writer = [&](const auto& result, auto& out) { return catch_up.on_disk(result, out); };
   for (int turn = 0; turn < 10'000 && !catch_up.whole() && !catch_up.failed(); ++turn) {
     if (const auto question = catch_up.question()) {
-      EXPECT_TRUE(catch_up.take(answer(from, *question, blocks_max), to.queue));
+      EXPECT_TRUE(catch_up.take(kOther, answer(from, *question, blocks_max), to.queue));
     }
     to.settle();
     for (const segments::Seal& seal : catch_up.take_sealed()) {
@@ -280,7 +281,7 @@ TEST(CatchUp, GoesOnWithTheSnapshotAfterARestart) {
     shelf.settle();
     EXPECT_EQ(catch_up.resumed(), lives > 0);
     for (int turn = 0; turn < 5 && catch_up.question(); ++turn) {
-      EXPECT_TRUE(catch_up.take(answer(leader.shelf, *catch_up.question(), 4), shelf.queue));
+      EXPECT_TRUE(catch_up.take(kOther, answer(leader.shelf, *catch_up.question(), 4), shelf.queue));
       shelf.settle();
       brought += 4;
     }
@@ -307,7 +308,7 @@ TEST(CatchUp, BeginsAnewWhenTheRestIsNotToBeHad) {
       CatchUp begun(segments::kTestStamp, kGroup, leader.options, Index(500), {}, std::nullopt);
       first.writer = [&](const auto& result, auto& out) { return begun.on_disk(result, out); };
       for (int turn = 0; turn < 3; ++turn) {
-        EXPECT_TRUE(begun.take(answer(leader.shelf, *begun.question(), 5), first.queue));
+        EXPECT_TRUE(begun.take(kOther, answer(leader.shelf, *begun.question(), 5), first.queue));
         first.settle();
       }
     }
@@ -325,11 +326,33 @@ TEST(CatchUp, BeginsAnewWhenTheRestIsNotToBeHad) {
     for (int turn = 0; turn < 10 && !catch_up.failed(); ++turn) {
       ArchiveReply reply = answer(next.shelf, *catch_up.question(), 5);
       if (!other_pieces) reply = {true, catch_up.question()->index, catch_up.question()->block, {}, {}};
-      EXPECT_FALSE(catch_up.take(reply, shelf.queue));
+      EXPECT_FALSE(catch_up.take(kOther, reply, shelf.queue));
       shelf.settle();
     }
     EXPECT_TRUE(catch_up.failed());
     EXPECT_TRUE(shelf.disk.image().empty());
+  }
+}
+
+// Who is slow to answer has somebody else asked, who saved other states and may lack history. Could its word cost all that has come?
+TEST(CatchUp, OnlyWhoBroughtItCanSayThatItIsGone) {
+  Partition leader;
+  leader.grow(200);
+  leader.compact(true);
+  for (const bool gone : {false, true}) {
+    Partition follower;
+    CatchUp catch_up(segments::kTestStamp, kGroup, follower.options, Index(200), {}, std::nullopt);
+    follower.shelf.writer = [&](const auto& result, auto& out) { return catch_up.on_disk(result, out); };
+    while (const auto question = catch_up.question()) {
+      const ArchiveReply nothing{question->snapshot, question->index, question->block, {}, {}};
+      const bool begun = catch_up.source() == kOther;
+      EXPECT_FALSE(catch_up.take(gone && begun ? kOther : NodeId(3), nothing, follower.shelf.queue));
+      if (!gone || !begun) {
+        ASSERT_TRUE(catch_up.take(kOther, answer(leader.shelf, *question, 1), follower.shelf.queue));
+      }
+      follower.shelf.settle();
+    }
+    EXPECT_TRUE(gone ? catch_up.failed() : catch_up.whole());
   }
 }
 
@@ -368,11 +391,13 @@ TEST(CatchUp, HistoryMayGoWhileItComes) {
     CatchUp catch_up(segments::kTestStamp, kGroup, follower.options, Index(90), {}, std::nullopt);
     follower.shelf.writer = [&](const auto& result, auto& out) { return catch_up.on_disk(result, out); };
     while (catch_up.question()->snapshot) {
-      ASSERT_TRUE(catch_up.take(answer(leader.shelf, *catch_up.question(), 100), follower.shelf.queue));
+      ASSERT_TRUE(
+          catch_up.take(kOther, answer(leader.shelf, *catch_up.question(), 100), follower.shelf.queue));
       follower.shelf.settle();
     }
     if (blocks > 0) {
-      EXPECT_TRUE(catch_up.take(answer(leader.shelf, *catch_up.question(), blocks), follower.shelf.queue));
+      EXPECT_TRUE(
+          catch_up.take(kOther, answer(leader.shelf, *catch_up.question(), blocks), follower.shelf.queue));
     }
     for (int i = 0; i < 2; ++i) {
       leader.shelf.archive.remove(leader.shelf.archive.files(kGroup, FileKind::segment).front().name(),
@@ -392,7 +417,7 @@ TEST(CatchUp, TakesTheSnapshotThatIsOfferedNow) {
   leader.compact(true);
   Partition follower;
   CatchUp catch_up(segments::kTestStamp, kGroup, follower.options, Index(31), {}, std::nullopt);
-  EXPECT_FALSE(catch_up.take(answer(leader.shelf, *catch_up.question(), 5), follower.shelf.queue));
+  EXPECT_FALSE(catch_up.take(kOther, answer(leader.shelf, *catch_up.question(), 5), follower.shelf.queue));
   catch_up.want(Index(30));
   bring(catch_up, leader.shelf, follower.shelf, 5);
   ASSERT_TRUE(catch_up.whole());
@@ -426,10 +451,10 @@ TEST(CatchUp, TakesOnlyHistoryThatFollows) {
   CatchUp catch_up(segments::kTestStamp, kGroup, follower.options, Index(11), history, std::nullopt);
   follower.shelf.writer = [&](const auto& result, auto& out) { return catch_up.on_disk(result, out); };
   while (catch_up.question()->snapshot) {
-    ASSERT_TRUE(catch_up.take(answer(leader.shelf, *catch_up.question(), 100), follower.shelf.queue));
+    ASSERT_TRUE(catch_up.take(kOther, answer(leader.shelf, *catch_up.question(), 100), follower.shelf.queue));
     follower.shelf.settle();
   }
-  EXPECT_FALSE(catch_up.take(answer(leader.shelf, *catch_up.question(), 100), follower.shelf.queue));
+  EXPECT_FALSE(catch_up.take(kOther, answer(leader.shelf, *catch_up.question(), 100), follower.shelf.queue));
   EXPECT_FALSE(catch_up.whole());
 }
 
@@ -449,8 +474,8 @@ TEST(CatchUp, BelievesNothing) {
       bytes[draw(turn, 1, bytes.size())] ^= std::byte{4};
       ArchiveReply damaged = reply;
       damaged.blocks = {Bytes::copy_of(bytes)};
-      EXPECT_FALSE(catch_up.take(damaged, follower.shelf.queue));
-      EXPECT_TRUE(catch_up.take(reply, follower.shelf.queue));
+      EXPECT_FALSE(catch_up.take(kOther, damaged, follower.shelf.queue));
+      EXPECT_TRUE(catch_up.take(kOther, reply, follower.shelf.queue));
     }
     follower.shelf.settle();
     for (const segments::Seal& seal : catch_up.take_sealed()) follower.shelf.archive.add(seal);

@@ -391,7 +391,8 @@ void Group::on_message(NodeId from, const PeerMessage& message, Context& context
   if (asks) on_ask(from, message.body, context);
   if (asks && !asks_for_bodies) return;
   if (const auto* fetched = std::get_if<FetchReply>(&message.body)) return take_bodies(*fetched, context);
-  if (const auto* brought = std::get_if<ArchiveReply>(&message.body)) return take_archive(*brought, context);
+  if (const auto* brought = std::get_if<ArchiveReply>(&message.body))
+    return take_archive(from, *brought, context);
   if (const auto* reminder = std::get_if<Reminder>(&message.body))
     return take_reminder(from, message.term, *reminder, context);
   if (const auto* reply = std::get_if<AppendReply>(&message.body)) {

@@ -179,14 +179,14 @@ class Group {
   // Fires due timers, collects durability, proposes, applies, answers. Call at the end of each step, before the
   // journal forms batches; true if anything happened.
   bool pump(Context& context);
-  // Reads bodies back from the journal, from `from` on, and holds them against their checksums; what does not hold is brought
+  // Reads bodies back from the journal, from `from` to `to`, and holds them against their checksums; what does not hold is brought
   // back from other nodes. Nothing of it is kept in memory.
   struct Verified {
     Index next;               // where to go on
     std::uint64_t bytes = 0;  // that are read for it; 0: too much is being read just now
   };
   // nullopt: there is nothing behind. At most `bytes_max`, but always one body.
-  std::optional<Verified> verify_bodies(Index from, std::uint64_t bytes_max, Context& context);
+  std::optional<Verified> verify_bodies(Index from, Index to, std::uint64_t bytes_max, Context& context);
   // An allocation limit: the queue and the caches take no more than this together from now on, whatever they were given. What is
   // in them stays until it leaves; calls that find no room are refused. 0: as they were given.
   void limit_memory(std::uint64_t bytes);
@@ -440,7 +440,7 @@ class Group {
   void catch_up(Context& context);
   void begin_catch_up(Index wanted, NodeId from, Context& context);
   void replace_state(Context& context);
-  void take_archive(const ArchiveReply& reply, Context& context);
+  void take_archive(NodeId from, const ArchiveReply& reply, Context& context);
   void install(Context& context);
   void restore_log(const segments::Summary& snapshot, Context& context);
   void end_catch_up(const Context& context);
@@ -569,6 +569,7 @@ class Group {
   io::Instant mend_at_ = io::kNever;  // the next slice of it, or the next look for damage
   io::Instant mend_ask_at_;           // other nodes
   std::uint32_t mends_in_vain_ = 0;   // questions in a row
+  NodeId mend_helper_;                // who answered the last question; nobody: it is another one's turn
   Index mend_behind_;                 // nobody has what is lacking up to here
   bool saves_anew_ = false;           // no snapshot is whole, or another node needs a later one
   bool saves_now_ = false;            // it was told to (save_now)

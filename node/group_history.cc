@@ -198,7 +198,7 @@ bool Group::hand_over(Context& context) {
 void Group::on_history(Context& context) {
   bodies_arrived_ = true;
   if (reader_) compact_at_ = context.now.monotonic;
-  if (mender_ || (mend_at_ == io::kNever && context.archive.totals().damaged > 0)) {
+  if (mender_ || (mend_at_ == io::kNever && context.archive.is_damaged(id_))) {
     mend_at_ = context.now.monotonic;
   }
 }
@@ -277,7 +277,7 @@ void Group::forget_to(Index last, Context& context) {
 bool Group::on_archive(const io::DiskResult& result, Context& context) {
   if (compactor_ && compactor_->on_disk(result, context.out.disk)) {
     keep_sealed(compactor_->take_sealed(), context);
-    if (mend_at_ == io::kNever && context.archive.totals().damaged > 0) mend_at_ = context.now.monotonic;
+    if (mend_at_ == io::kNever && context.archive.is_damaged(id_)) mend_at_ = context.now.monotonic;
     if (compactor_->take_failure()) {
       note(NoteMark{"group.compaction_failed"}, context);
       uncompacted_bytes_ += compacted_bytes_;  // all of it again, after a while
@@ -382,11 +382,21 @@ void Group::catch_up(Context& context) {
     ++catch_ups_failed_;
     return;
   }
+  // History may take hours, and all that other groups write meanwhile stays in the journal behind this one's old entries. Once
+  // those are in segments, the rest can come later.
+  if (context.pinned == id_ && catch_up_->brings_history() &&
+      context.archive.end(id_).value_or(segments::Position{}).entry.index >= core_.last_index()) {
+    note(NoteMark{"group.history_comes_later"}, context);
+    catch_up_->leave_history_out();
+  }
   if (catch_up_->whole()) return install(context);
   if (ask_at_ > context.now.monotonic) return;
   const auto question = catch_up_->question();
   if (!question) return;
-  if (std::exchange(asked_, true)) catch_up_from_ = whom_to_ask();  // no answer: somebody else may know
+  if (std::exchange(asked_, true)) {  // no answer: somebody else may know, or only who has begun it
+    const NodeId source = catch_up_->source();
+    catch_up_from_ = source == NodeId() || source == catch_up_from_ ? whom_to_ask() : source;
+  }
   ask_at_ = context.now.monotonic + options_.election_timeout;
   if (catch_up_from_ == NodeId()) return;
   send({catch_up_from_, {}, {}, {id_, core_.term(), core_.options().incarnation, *question}}, context);
@@ -396,15 +406,15 @@ void Group::catch_up(Context& context) {
     transfer(catch_up_from_, context);
 }
 
-void Group::take_archive(const ArchiveReply& reply, Context& context) {
+void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& context) {
   if (mender_ && mender_->take(reply, context.out.disk)) {
     mends_in_vain_ = 0;
-    if (fetches_ > 0)
-      --fetches_;  // who has helped is asked again: the next in turn may be gone, and costs a timeout
+    mend_helper_ = from;
     mend_ask_at_ = mend_at_ = context.now.monotonic;
     return;
   }
-  if (!catch_up_ || !catch_up_->take(reply, context.out.disk)) return;
+  if (!catch_up_ || !catch_up_->take(from, reply, context.out.disk)) return;
+  catch_up_from_ = from;
   asked_ = false;
   ask_at_ = context.now.monotonic;
 }

@@ -1,5 +1,6 @@
 // Mending: what is damaged of a group on this node's disk is looked for, and made whole again (group.h, mender.h).
 #include <algorithm>
+#include <utility>
 
 #include "io/ports/assert.h"
 #include "node/group.h"
@@ -47,7 +48,9 @@ void Group::mend(Context& context) {
     mend_at_ = now;
     return;
   }
-  const NodeId to = whom_to_ask();
+  if (mends_in_vain_ > 1) note(NoteMark{"group.mending_asked_in_vain"}, context);
+  // Who has helped is asked again: the next in turn may be gone, and costs a timeout.
+  const NodeId to = mend_helper_ != NodeId() ? std::exchange(mend_helper_, NodeId()) : whom_to_ask();
   if (to == NodeId()) return;
   send({to, {}, {}, {id_, core_.term(), core_.options().incarnation, *question}}, context);
 }
@@ -102,7 +105,7 @@ void Group::look_for_damage(Context& context) {
 // Those that this node may make anew, or do without.
 std::vector<segments::FileName> Group::damaged_snapshots(const Context& context) const {
   std::vector<segments::FileName> damaged;
-  if (context.archive.totals().damaged == 0) return damaged;
+  if (!context.archive.is_damaged(id_)) return damaged;
   for (const segments::Damage& damage : context.archive.damages(id_)) {
     const bool known = damage.problem != segments::Problem::unsupported;
     if (damage.file.kind == segments::FileKind::snapshot && known) damaged.push_back(damage.file);
@@ -126,13 +129,15 @@ void Group::give_up_damaged_snapshots(Context& context) {
   }
 }
 
-std::optional<Group::Verified> Group::verify_bodies(Index from, std::uint64_t bytes_max, Context& context) {
+std::optional<Group::Verified> Group::verify_bodies(Index from, Index to, std::uint64_t bytes_max,
+                                                    Context& context) {
   if (!replayed_ || reads_.size() >= options_.reads_in_flight_max) return Verified{from};
   const Index first = core_.first_index();
   // What did not hold once is read again, until that is certain.
   const auto suspect = suspects_.lower_bound(first);
   Index at = std::max(first, suspect == suspects_.end() ? from : std::min(from, suspect->first));
-  const Index last = std::min(core_.last_index(), core_.durable_index());
+  if (!suspects_.empty()) to = std::max(to, suspects_.rbegin()->first);
+  const Index last = std::min({to, core_.last_index(), core_.durable_index()});
   while (at <= last && core_.fault_at(at) != nullptr) ++at;
   // What is being read may have to be read again; a few times, and not at once.
   const bool reading = std::ranges::any_of(reads_, [](const auto& read) { return read.second.verifies; });

@@ -313,17 +313,24 @@ void Node::drop_history(const io::Now& now, Effects& out) {
   if (!leads) trims_.clear();
   Context shared = context(now, out);
   std::vector<cluster::LowWater> marks;
+  std::vector<GroupId> due = std::exchange(overgrown_, {});
   for (std::size_t left = partitions; left > 0; --left) {
-    Group& group = *find(GroupId(static_cast<std::uint32_t>(1 + retained_++ % groups_.size())));
+    const GroupId id(static_cast<std::uint32_t>(1 + retained_++ % groups_.size()));
+    if (std::ranges::find(due, id) == due.end()) due.push_back(id);
+  }
+  for (const GroupId id : due) {
+    Group& group = *find(id);
     const io::Duration look = options_.retention_interval * rounds;
-    drop_segments(group, look, shared);
+    if (drop_segments(group, look, shared) && rounds > 1 && overgrown_.size() < partitions)
+      overgrown_.push_back(id);
     const TxnId next = next_low_water(group, look, shared);
     if (leads && next > cluster.low_water(group.id())) marks.push_back({group.id(), next});
   }
   groups_.front()->raise_low_water(marks);
 }
 
-void Node::drop_segments(Group& group, io::Duration look, Context& context) {
+// True if there may be more.
+bool Node::drop_segments(Group& group, io::Duration look, Context& context) {
   const cluster::ClusterState& cluster = groups_.front()->coordinator()->state();
   const TxnId low_water = cluster.low_water(group.id());
   const HistoryLimits limits = cluster.limits_of(group.id());
@@ -333,9 +340,10 @@ void Node::drop_segments(Group& group, io::Duration look, Context& context) {
   group.trim(trims_logs(limits) ? low_water : TxnId(), context);
   const auto unneeded = unneeded_segments(*archive_, group.id(), group.core().base().index, low_water);
   for (const segments::FileName& name : unneeded) archive_->remove(name, context.out.disk);
-  if (unneeded.empty()) return;
+  if (unneeded.empty()) return false;
   if (context.out.wants_notes) context.out.notes.push_back(NoteMark{"node.drops_history"});
   group.on_history(context);  // whoever waited for it must not wait for ever
+  return unneeded.size() >= kSegmentsAtOnce;
 }
 
 // What was never here, since the log came back without it, is dropped as well: reader groups begin behind it. One that joined before

@@ -149,7 +149,7 @@ class Node {
   void create_groups(Effects& out);
   void balance(const io::Now& now, Effects& out);
   void drop_history(const io::Now& now, Effects& out);
-  void drop_segments(Group& group, io::Duration look, Context& context);
+  bool drop_segments(Group& group, io::Duration look, Context& context);
   TxnId next_low_water(const Group& group, io::Duration look, const Context& context);
   TxnId first_kept(const Group& group) const;
   void settle(const io::Now& now, Effects& out);
@@ -199,8 +199,9 @@ class Node {
   std::uint64_t creating_saved_ = 0;  // when its updates up to here are durable, they are there
   std::optional<LeaderBalance> balance_;
   io::Instant retention_at_ = io::kNever;
-  bool has_base_ = false;     // one of the partitions, in place of its first transactions
-  std::size_t retained_ = 0;  // partitions whose history was looked at
+  bool has_base_ = false;           // one of the partitions, in place of its first transactions
+  std::size_t retained_ = 0;        // partitions whose history was looked at
+  std::vector<GroupId> overgrown_;  // had more to drop than goes at once: they do not wait for their turn
   struct Trim {
     TxnId mark;
     io::Instant at{};

@@ -82,7 +82,7 @@ std::vector<segments::FileName> unneeded_segments(const segments::Archive& archi
     if (segment->end.next_id > low_water) break;
     names.push_back(segment->name());
   }
-  if (archive.totals().damaged == 0) return names;
+  if (!archive.is_damaged(group)) return names;
   // A file without a seal does not say where it ends: the one behind it does.
   Index dropped;
   for (std::size_t i = 0; i < kSegmentsAtOnce; ++i) {

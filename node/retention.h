@@ -18,7 +18,8 @@
 // Both happen no more often than trim_pause() says. So what is older than `age_max` is gone when half of that has passed again, or
 // twenty looks if that is longer, and the time that packing takes; and it costs each node four or five small segments and two saved
 // states for each `age_max` in which something was appended. What an operator named goes at once, and what was read within 600 looks.
-// A look at each partition takes `retention_interval`, or more of them where there are very many.
+// A look at each partition takes `retention_interval`, or more of them where there are very many; one that had
+// kSegmentsAtOnce to drop is looked at in the next one again.
 //
 // Cost: O(reader groups) for a partition, and no more than kSegmentsAtOnce of its segments at a time.
 #pragma once

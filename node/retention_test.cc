@@ -80,11 +80,12 @@ TEST(Retention, MarksMoveIntoLogsNowAndThen) {
 class RetentionTest : public testing::Test {
  protected:
   explicit RetentionTest(const NodeOptions& options = RetentionTest::options())
-      : alone(fresh(), 1, options) {}
+      : alone(fresh(options.journal), 1, options) {}
   static NodeOptions options() {
     NodeOptions options = small();
     options.group.compactor.segment_bytes = 4096;
     options.group.compactor.growth_per_snapshot = 1;
+    options.journal.manifest_pages = 8;
     options.retention_interval = io::milliseconds(20);
     return options;
   }
@@ -175,6 +176,22 @@ TEST_F(RetentionTest, AReaderGroupThatHasNotReadKeepsIt) {
   ASSERT_NE(ask<ReaderGroupResult>(report), nullptr);
   ASSERT_TRUE(alone.until([&] { return status().first_kept > TxnId(0); })) << alone.halted;
   EXPECT_LE(low_water(), TxnId(30));
+}
+
+TEST_F(RetentionTest, WhoHasMuchToDropDoesNotWaitForItsTurn) {
+  // Among many partitions each is seldom looked at: one that grows fast could outgrow its limit for ever.
+  constexpr std::uint32_t kPartitions = 256;  // four looks for all of them
+  for (std::size_t i = 0; i < 8 * kSegmentsAtOnce; ++i) {
+    append(4);
+    ASSERT_TRUE(alone.until([&] { return alone.node().archive()->segment(group, i) != nullptr; }));
+  }
+  ASSERT_NE(ask<PartitionsResult>(CreatePartitionsCall{kPartitions}), nullptr);
+  limit({1, {}});
+  const auto left = [&] { return alone.node().archive()->segment(group, kSegmentsAtOnce) != nullptr; };
+  const io::Instant begin = alone.time();
+  while (left() && alone.halted.empty() && alone.time() - begin < options().retention_interval * 20)
+    alone.go_on();
+  EXPECT_FALSE(left()) << alone.halted;
 }
 
 // Its segments are as large as they are in production: what a test appends fills none.

@@ -8,6 +8,12 @@
 #include "node/findings.h"
 
 namespace reel::node {
+namespace {
+
+// Bodies of many groups lie among each other, and each is a read of its own: so many of them cost as much as a piece.
+constexpr std::uint32_t kReadsOfAPiece = 16;
+
+}  // namespace
 
 Scrubber::Scrubber(const ScrubberOptions& options) : options_(options) {
   REEL_ASSERT(options.bytes_per_second > 0 && options.piece_bytes > 0);
@@ -17,6 +23,7 @@ void Scrubber::step(std::span<const std::unique_ptr<Group>> groups, Context& con
   if (std::exchange(lets_go_, context.journal.lets_go()) && !lets_go_ && context.out.wants_notes)
     context.out.notes.push_back(NoteMark{"node.damaged_journal_file_is_gone"});
   if (at_ > context.now.monotonic) return;
+  const bool bodies = part_ == Part::bodies;
   std::uint64_t read = 0;
   switch (part_) {
     case Part::sealed_files: read = verify_files(context); break;
@@ -27,7 +34,8 @@ void Scrubber::step(std::span<const std::unique_ptr<Group>> groups, Context& con
   }
   bytes_ += read;
   // Also when there was nothing to read yet.
-  const std::uint64_t counted = std::max<std::uint64_t>(read, options_.piece_bytes);
+  const std::uint32_t least = options_.piece_bytes / (bodies && read > 0 ? kReadsOfAPiece : 1);
+  const std::uint64_t counted = std::max<std::uint64_t>(read, least);
   at_ = context.now.monotonic +
         io::nanoseconds(static_cast<std::int64_t>(counted * 1'000'000'000 / options_.bytes_per_second + 1));
   if (part_ != Part::none) return;
@@ -39,37 +47,54 @@ void Scrubber::step(std::span<const std::unique_ptr<Group>> groups, Context& con
 
 void Scrubber::begin_anew() {
   part_ = Part::sealed_files;
-  file_ = {};
+  file_ = begun_ = {};
   group_ = 0;
   body_ = Index();
   table_ = 0;
 }
 
+// The one that was begun may have gone since.
+std::optional<segments::Summary> Scrubber::next_file(const segments::Archive& archive) {
+  while (auto file = archive.next_file(file_)) {
+    const segments::FileName name = file->name();
+    if (name.group != begun_.group) {
+      const auto snapshots = archive.files(name.group, segments::FileKind::snapshot);
+      last_ = std::max(archive.end(name.group).value_or(segments::Position{}).entry.index,
+                       snapshots.empty() ? Index() : snapshots.back().end.entry.index);
+    }
+    if (std::exchange(begun_, name) != name) block_ = 0;
+    if (name.index <= last_) return file;
+    file_ = {name.group, name.kind, Index(UINT64_MAX)};
+  }
+  last_.reset();
+  return std::nullopt;
+}
+
 std::uint64_t Scrubber::verify_files(Context& context) {
   std::uint64_t read = 0;
   while (read < options_.piece_bytes) {
-    const auto file = context.archive.next_file(file_);
+    const auto file = next_file(context.archive);
     if (!file) {
       part_ = Part::bodies;
       break;
     }
     if (!context.archive.verify(file->name(), block_, context.out.disk)) break;  // its index comes first
     read += block_ < file->blocks ? file->stored_bytes / file->blocks : 3 * io::kSectorBytes;
-    if (block_++ < file->blocks) continue;
-    file_ = file->name();
-    block_ = 0;
+    if (block_++ >= file->blocks) file_ = file->name();
   }
   return read;
 }
 
 std::uint64_t Scrubber::verify_bodies(std::span<const std::unique_ptr<Group>> groups, Context& context) {
   while (group_ < groups.size()) {
-    const auto verified = groups[group_]->verify_bodies(body_, options_.piece_bytes, context);
+    if (!last_) last_ = groups[group_]->core().last_index();
+    const auto verified = groups[group_]->verify_bodies(body_, *last_, options_.piece_bytes, context);
     if (verified) {
       body_ = verified->next;
       return verified->bytes;
     }
     ++group_;
+    last_.reset();
     body_ = Index();
   }
   part_ = Part::journal;

@@ -6,7 +6,9 @@
 // back (mender.h, group_bodies.cc). A journal file whose header or identities are damaged is let go, and a table's page is written
 // anew, both from what is in memory (journal/inspector.h, journal/page_table.h). Nothing that it reads stays in a cache.
 //
-// Cost: bytes_per_second of reads, piece_bytes at once.
+// A round reads of each group what was there when it came to that group, so it ends however fast they grow.
+//
+// Cost: bytes_per_second of reads, piece_bytes at once; a read of bodies counts as a sixteenth of a piece at least.
 #pragma once
 
 #include <memory>
@@ -40,6 +42,7 @@ class Scrubber {
 
  private:
   std::uint64_t verify_files(Context& context);
+  std::optional<segments::Summary> next_file(const segments::Archive& archive);
   std::uint64_t verify_bodies(std::span<const std::unique_ptr<Group>> groups, Context& context);
   std::uint64_t verify_journal(Context& context);
   std::uint64_t verify_tables(Context& context);
@@ -47,8 +50,10 @@ class Scrubber {
 
   ScrubberOptions options_;
   io::Instant at_;
-  segments::FileName file_{};  // behind it comes the next one
-  std::uint32_t block_ = 0;    // of that, the next one
+  segments::FileName file_{};   // behind it comes the next one
+  segments::FileName begun_{};  // the last one that was the next
+  std::uint32_t block_ = 0;     // of that, the next one
+  std::optional<Index> last_;   // of the group whose turn it is: what came later is for the next round
   enum class Part : std::uint8_t { sealed_files, bodies, journal, tables, none } part_{};
   std::size_t group_ = 0;
   Index body_;

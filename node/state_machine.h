@@ -33,7 +33,7 @@
 //
 // Costs: there are two of each machine on every node, one that serves and one that trails behind it to be saved: twice the memory,
 // and everything is applied twice. While one of its functions runs, all partitions of the node wait: 0.1 ms is nothing, and what
-// takes longer than a heartbeat interval may cost leaderships.
+// takes longer than a heartbeat interval may cost leaderships. What is saved of one partition must stay below 255 GiB.
 #pragma once
 
 #include <cstdint>

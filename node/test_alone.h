@@ -102,9 +102,9 @@ class Alone {
   int alarms_ = 0;  // since the manifest's last request
 };
 
-inline journal::TestDisk::Image fresh() {
+inline journal::TestDisk::Image fresh(const journal::Options& options = journal::small_options()) {
   const raft::Configuration alone{{journal::kTestNode}, {}, {}};
-  return journal::formatted(journal::small_options(), {{GroupId(1), Index(1), Index(), alone}});
+  return journal::formatted(options, {{GroupId(1), Index(1), Index(), alone}});
 }
 
 }  // namespace reel::node

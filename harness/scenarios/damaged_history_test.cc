@@ -93,6 +93,44 @@ TEST(Scenarios, HistoryThatRotsComesBackBeforeAnybodyAsks) {
   });
 }
 
+// The scrubber ran behind the end of a log, or of a history, that grew faster than it read, and never came to anything else.
+TEST(Scenarios, ADiskIsVerifiedAlthoughItsLogsGrow) {
+  for (const std::uint64_t segment_bytes : {4096u, 4u << 20}) {
+    for_seeds([segment_bytes](std::uint64_t seed) {
+      Cluster cluster({.seed = seed, .nodes = 1, .partitions = 2, .segment_bytes = segment_bytes});
+      expect_run(cluster, [&](Client& client) {
+        const std::string text(2000, 'x');
+        const auto append = [&] {
+          for (const std::uint32_t partition : {0, 1}) EXPECT_TRUE(client.append({.data = text}, partition));
+          client.sleep(io::milliseconds(15));
+        };
+        for (int i = 0; i < 30; ++i) append();
+        const std::uint64_t rounds = cluster.seen("node.disk_verified") + 1;
+        for (int i = 0; i < 2000 && cluster.seen("node.disk_verified") < rounds; ++i) append();
+        EXPECT_EQ(cluster.seen("node.disk_verified"), rounds);
+      });
+    });
+  }
+}
+
+// A node asked the others by turns, block by block, and one of them was gone: every fourth block cost an election timeout.
+TEST(Scenarios, WhoMendsStaysWithWhoHelps) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      for (std::uint64_t i = 0; i < 600; ++i) commit(client, noise(i));
+      client.sleep(io::seconds(2));
+      const std::uint32_t node = cluster.follower(1);
+      ASSERT_GT(cluster.log_begins(node), 400u);
+      cluster.crash(cluster.follower(2));
+      for (std::uint64_t i = 0; i < 400; i += 10) ASSERT_GT(cluster.rot(node, noise(i).substr(100, 20)), 0u);
+      client.sleep(io::seconds(20));
+      EXPECT_GT(cluster.seen("group.segment_mended"), 10u);
+      EXPECT_LE(cluster.seen("group.mending_asked_in_vain"), 1u);
+    });
+  });
+}
+
 // What a journal hangs on rotted while its node led, nobody looked at it but the next start, and that refused.
 TEST(Scenarios, AJournalThatRotsUnderALeaderIsLeftBehind) {
   for_seeds([](std::uint64_t seed) {

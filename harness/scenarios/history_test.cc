@@ -325,6 +325,35 @@ TEST(Scenarios, S45ASlowFollowerArrivesAlthoughTheLogMovesOn) {
   });
 }
 
+// While a long history came for one partition, its old entries kept all that the others wrote in the journal.
+TEST(Scenarios, WhoHoldsUpTheJournalTakesItsHistoryLater) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed,
+                     .partitions = 2,
+                     .segment_bytes = kSegmentBytes,
+                     .journal_writes = 8,
+                     .journal_bytes = 1});
+    expect_run(cluster, [&](Client& client) {
+      commit(client, "first");
+      expect_agreement(cluster, client, 3);
+      const std::uint32_t away = cluster.follower(1);
+      cluster.crash(away);
+      for (int i = 0; i < 400; ++i) commit(client, std::string(1000, 'x'));
+      cluster.restart(away);
+      while (cluster.applied(away) < 400) ASSERT_TRUE(client.append({.data = "meanwhile"}, 1));
+      expect_agreement(cluster, client, 3);
+      EXPECT_EQ(cluster.seen("group.history_comes_later"), 1u);
+      client.sleep(io::seconds(20));  // an election timeout for each of fifty segments
+      for (const std::uint32_t other : {away % 3 + 1, (away + 1) % 3 + 1}) cluster.crash(other);
+      for (std::uint64_t id = 0; id <= 400; id += 10) {
+        const auto kept = client.read(id);
+        ASSERT_TRUE(kept && !kept->empty()) << id;
+        EXPECT_EQ(kept->front().id, id);
+      }
+    });
+  });
+}
+
 // A log that came back from a backup without its beginning. Whoever takes its state from a snapshot must know where it begins, or
 // readers of what is gone wait for ever, and locks that nobody remembers count as free.
 TEST(Scenarios, ALogWithoutItsBeginningIsTheSameOnWhoeverCatchesUp) {

@@ -354,6 +354,7 @@ Cluster::Cluster(const ClusterOptions& options) : world_(std::make_unique<World>
   node.options.group.machine = options.machine;
   node.options.journal.file_bytes = options.journal_writes ? 1u << 20 : 8u << 20;
   node.options.journal.identity_sectors = options.journal_writes.value_or(512);
+  if (options.journal_bytes) node.options.journal_bytes_max = *options.journal_bytes;
   node.options.journal.hard_state_pages = 1;
   node.options.journal.manifest_pages = 1;
   node.observer = &world.oracles;

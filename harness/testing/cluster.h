@@ -43,6 +43,8 @@ struct ClusterOptions {
   std::optional<std::uint64_t> segment_bytes{};
   // Writes after which its journal begins another file, and gives back those that nobody needs; not given: likewise.
   std::optional<std::uint32_t> journal_writes{};
+  // Of its journal, above which whoever holds up its oldest file has to make room; not given: likewise.
+  std::optional<std::uint64_t> journal_bytes{};
   // That a node keeps in memory of its log's end, and as much of what it has read back; not given: likewise.
   std::optional<std::uint64_t> cache_bytes{};
   // A state machine of your own in each partition: then client.query() asks it.

@@ -250,7 +250,7 @@ void PageTable::choose(node::DiskQueue& out) {
       stamp_.incarnation = newest->stamp.incarnation;
     if (whole < 2) changed_.insert(i);
   }
-  copies_ = {};
+  copies_ = std::vector<Copy>();
   // What was read may have come from a cache: it counts when it is synced, changed or not.
   step_ = Step::healing;
   start_round(out);

@@ -22,7 +22,7 @@ void IdentityLog::forget_to(Index index) {
 }
 
 void IdentityLog::restart(EntryId base) {
-  items_ = {};
+  items_ = std::vector<EntryIdentity>();
   head_ = 0;
   base_ = base;
 }

@@ -10,6 +10,9 @@ namespace {
 
 using journal::kAttemptsMax;
 
+// For another node, which waits a round trip for each answer: as many blocks as an answer has room for.
+constexpr std::uint32_t kStoredAheadMax = 16;
+
 // Does the target lie before this place?
 bool lies_before(const Target& target, const Position& place) {
   if (const Index* index = std::get_if<Index>(&target)) return *index <= place.entry.index;
@@ -135,7 +138,7 @@ bool Archive::replacing(GroupId group) const {
 void Archive::remove(const FileName& name, std::optional<Seal> successor, node::DiskQueue& out) {
   Leaving leaving;
   if (broken_.erase(name) != 0) {
-    --totals_.damaged;
+    count_damage(name.group, -1);
   } else if (const auto it = files_.find(name); it != files_.end()) {
     File& file = it->second;
     leaving = {file.open == File::Open::indexing || file.open == File::Open::ready,
@@ -175,7 +178,7 @@ void Archive::forget(const FileName& name) {
   totals_.blocks -= summary.blocks;
   totals_.raw_bytes -= summary.raw_bytes;
   totals_.stored_bytes -= summary.stored_bytes;
-  totals_.damaged -= file.damages.size() + (file.problem ? 1 : 0);
+  count_damage(name.group, -std::ssize(file.damages) - (file.problem ? 1 : 0));
   if (name.kind == FileKind::segment) {
     segment_bytes_.at(name.group) -= summary.stored_bytes;
     const auto run = runs_.find(name.group);
@@ -212,7 +215,7 @@ void Archive::on_leaving(const Op& op, const io::DiskResult& result, node::DiskQ
     leaving_.erase(op.key.file);
     served_.insert(op.key.file.group);
     broken_.emplace(op.key.file, Problem::unreadable);
-    ++totals_.damaged;
+    count_damage(op.key.file.group, 1);
   } else if (leaving.requests == 0) {
     leave(op.key.file, out);
   }
@@ -340,6 +343,13 @@ bool Archive::holds(GroupId group, Index first, Index last) const {
   });
 }
 
+void Archive::count_damage(GroupId group, std::int64_t more) {
+  totals_.damaged += static_cast<std::uint64_t>(more);
+  const std::int64_t left = damaged_[group] += more;
+  REEL_ASSERT(left >= 0);
+  if (left == 0) damaged_.erase(group);
+}
+
 void Archive::note_found(const FileName& file, std::uint64_t offset) {
   if (found_.size() == kFoundMax) found_.erase(found_.begin());
   found_.push_back({file, offset});
@@ -355,7 +365,7 @@ void Archive::note_damage(File& file, std::uint32_t block, std::uint64_t offset,
     damage.last = Index(file.index[block].end);
   }
   if (!file.damages.emplace(block, damage).second) return;
-  ++totals_.damaged;
+  count_damage(name.group, 1);
   note_found(name, offset);
 }
 
@@ -423,7 +433,7 @@ void Archive::close_idle(node::DiskQueue& out) {
 void Archive::close(File& file, node::DiskQueue& out) {
   const FileName name = file.seal.summary.name();
   file.open = File::Open::closed;
-  file.index = {};
+  file.index = std::vector<BlockPlace>();  // with its memory
   open_.erase(name);
   ++file.requests;
   io::DiskRequest request;
@@ -468,7 +478,7 @@ void Archive::on_index(File& file, const io::DiskResult& result, node::DiskQueue
 
 void Archive::give_up(File& file, Problem problem) {
   file.problem = problem;
-  ++totals_.damaged;
+  count_damage(file.seal.summary.group, 1);
   note_found(file.seal.summary.name(), file.seal.index_at());
   served_.insert(file.seal.summary.group);
 }
@@ -546,14 +556,26 @@ void Archive::want(File& file, const BlockKey& key, node::DiskQueue& out) {
   submit_wanted(out);
 }
 
+// Stored blocks: half as many as are still here of those before, of this answer and of the last. So many last in the cache until their reader is back, however many
+// others read (context readahead: Wu, Xi and Xu, "On the design of a new Linux readahead framework", 2008).
+std::uint32_t Archive::blocks_ahead(const BlockKey& key) const {
+  if (key.form != Form::stored || options_.read_ahead == 0) return options_.read_ahead;
+  std::uint32_t kept = 0;
+  while (kept < std::min(key.block, 2 * kStoredAheadMax) &&
+         cache_.contains({key.file, key.block - kept - 1, key.form}))
+    ++kept;
+  return std::max(kept / 2, options_.read_ahead);
+}
+
 // Whoever has come from the block before, or begins with the file, will want the next ones too.
 void Archive::read_ahead(File& file, const BlockKey& key, node::DiskQueue& out) {
   if (key.block > 0 && !cache_.contains({key.file, key.block - 1, key.form})) return;
   // What would push itself out of the cache is read for nothing.
-  if ((std::uint64_t{options_.read_ahead} + 1) * file.index[key.block].raw_bytes > options_.cache_bytes / 2)
-    return;
+  const std::uint64_t room = options_.cache_bytes / 2 / file.index[key.block].raw_bytes;
+  if (room <= options_.read_ahead) return;
+  const std::uint64_t ahead = std::min<std::uint64_t>(blocks_ahead(key), room - 1);
   BlockKey next = key;
-  for (std::uint32_t i = 0; i < options_.read_ahead && waiting_.empty(); ++i) {
+  for (std::uint32_t i = 0; i < ahead && waiting_.empty(); ++i) {
     if (++next.block >= file.index.size()) return;
     if (!cache_.contains(next) && !file.damages.contains(next.block)) want(file, next, out);
   }

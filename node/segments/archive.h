@@ -120,7 +120,9 @@ class Archive {
   [[nodiscard]] std::optional<Position> end(GroupId group) const;
   // The entry before `first`, if a segment ends or begins there.
   [[nodiscard]] std::optional<EntryId> entry_before(GroupId group, Index first) const;
-  // What is known so far: files at once, blocks when somebody reads them. In order.
+  // Some of ArchiveTotals::damaged is of this group. Cheap, so ask this first.
+  [[nodiscard]] bool is_damaged(GroupId group) const { return damaged_.contains(group); }
+  // What is known so far: files at once, blocks when somebody reads them. In order. Looks at all files of the group.
   [[nodiscard]] std::vector<Damage> damages(GroupId group) const;
   // Entries [first, last], all of them, without any known damage.
   [[nodiscard]] bool holds(GroupId group, Index first, Index last) const;
@@ -216,6 +218,7 @@ class Archive {
   void on_open(File& file, const io::DiskResult& result, node::DiskQueue& out);
   void on_index(File& file, const io::DiskResult& result, node::DiskQueue& out);
   void give_up(File& file, Problem problem);
+  void count_damage(GroupId group, std::int64_t more);
   void note_found(const FileName& file, std::uint64_t offset);
   void remove(const FileName& name, std::optional<Seal> successor, node::DiskQueue& out);
   void on_leaving(const Op& op, const io::DiskResult& result, node::DiskQueue& out);
@@ -225,6 +228,7 @@ class Archive {
   std::expected<const Item*, Lack> read(File& file, const BlockKey& key, node::DiskQueue& out);
   std::expected<Bytes, Lack> read_bytes(const BlockKey& key, node::DiskQueue& out);
   void want(File& file, const BlockKey& key, node::DiskQueue& out);
+  std::uint32_t blocks_ahead(const BlockKey& key) const;
   void read_ahead(File& file, const BlockKey& key, node::DiskQueue& out);
   void submit_wanted(node::DiskQueue& out);
   void submit_block(const BlockKey& key, std::uint32_t attempts, node::DiskQueue& out);
@@ -261,6 +265,7 @@ class Archive {
   std::map<FileName, Leaving> leaving_;
   std::set<FileName> open_;
   ArchiveTotals totals_;
+  std::map<GroupId, std::int64_t> damaged_;  // of the totals; never 0
   static constexpr std::size_t kFoundMax = 16;
   std::vector<Found> found_;
 

@@ -139,6 +139,43 @@ TEST(Archive, ReadersShareAndReadAhead) {
   EXPECT_EQ(shelf.archive.totals().blocks_read, blocks);
 }
 
+// Another node gets what is at hand, and asks again. Could that be three blocks for each round trip; or could many of them push out of
+// the cache what was read ahead for the others?
+TEST(Archive, ReadsAheadForOtherNodesAsFarAsItLasts) {
+  constexpr std::size_t kFiles = 12, kEntries = 400;
+  const History history = test_history(4, kFiles * kEntries, 900);
+  Shelf writing;
+  std::vector<Summary> files;
+  for (std::size_t i = 0; i < kFiles; ++i)
+    files.push_back(writing.write(history, i * kEntries, (i + 1) * kEntries, small_blocks()).summary);
+  for (const std::size_t readers : {std::size_t{1}, kFiles}) {
+    ArchiveOptions options;
+    options.cache_bytes = 100 * kSectorBytes;
+    Shelf shelf(TestDisk(writing.disk.image()), options);
+    std::vector<std::uint32_t> next(readers);
+    std::uint32_t answers = 0, blocks = 0;
+    for (std::size_t i = 0; next[i] < 100; i = (i + 1) % readers, ++answers) {
+      ASSERT_TRUE(shelf.read_stored(files[i].name(), next[i]).has_value());
+      for (; shelf.archive.read_stored(files[i].name(), next[i], shelf.queue); ++next[i]) ++blocks;
+      shelf.settle();
+    }
+    EXPECT_GT(blocks, readers == 1 ? 8 * answers : 2 * answers);
+    EXPECT_LT(shelf.archive.totals().blocks_read, blocks * 3 / 2);
+  }
+}
+
+// Could a state that has grown be one that no node can save?
+TEST(Archive, LargeStatesHaveLargerBlocks) {
+  const WriterOptions usual;
+  const std::uint64_t most = std::uint64_t{usual.block_bytes} * kBlocksMax - 1;
+  EXPECT_EQ(options_for_stream(most, usual).block_bytes, usual.block_bytes);
+  for (const std::uint64_t bytes : {most, most + 1, kStreamBytesMax}) {
+    const WriterOptions options = options_for_stream(bytes, usual);
+    EXPECT_LE(options.block_bytes, kRawBytesMax);
+    EXPECT_GE(std::uint64_t{bound_of_stream(bytes, options).blocks} * options.block_bytes, bytes);
+  }
+}
+
 // Could the cache outgrow its bound, or a payload that somebody holds go with its block?
 TEST(Archive, TheCacheIsBounded) {
   const History history = test_history(4, 100, 900);
@@ -223,6 +260,10 @@ TEST(Archive, ReadsAreTriedThreeTimes) {
   ASSERT_FALSE(damages.empty());
   EXPECT_EQ(damages[0].problem, Problem::unreadable);
   EXPECT_EQ(damages[0].first, Index(1));
+  EXPECT_TRUE(shelf.archive.is_damaged(history.group));
+  EXPECT_FALSE(shelf.archive.is_damaged(GroupId(history.group.value + 1)));
+  shelf.archive.remove(seal.summary.name(), shelf.queue);
+  EXPECT_FALSE(shelf.archive.is_damaged(history.group));
 }
 
 // Could lost files go unnoticed, or a node refuse to start for them?

@@ -122,7 +122,7 @@ void Archive::take(FileCheck& check) {
                "or a newer one";
   } else {
     broken_.emplace(check.name(), problem);
-    ++totals_.damaged;
+    count_damage(check.name().group, 1);
     note_found(check.name(), 0);
   }
 }

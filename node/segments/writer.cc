@@ -48,6 +48,13 @@ Bound bound_of_entries(std::uint64_t entries, std::uint64_t payload_bytes, const
   return bound(std::min(entries, 2 * (raw_bytes / options.block_bytes) + 2), raw_bytes);
 }
 
+WriterOptions options_for_stream(std::uint64_t bytes, WriterOptions options) {
+  static_assert(kStreamBytesMax / kBlocksMax < kBlockBytesMax);
+  REEL_ASSERT(bytes <= kStreamBytesMax);
+  options.block_bytes = std::max(options.block_bytes, static_cast<std::uint32_t>(bytes / kBlocksMax + 1));
+  return options;
+}
+
 Bound bound_of_stream(std::uint64_t bytes, const WriterOptions& options) {
   return bound(bytes / options.block_bytes + 1, bytes);
 }

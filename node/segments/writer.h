@@ -20,7 +20,10 @@ namespace reel::segments {
 // Of entries that are added one by one.
 [[nodiscard]] Bound bound_of_entries(std::uint64_t entries, std::uint64_t payload_bytes,
                                      const WriterOptions& options);
-// Of a snapshot's stream.
+// For a snapshot's stream of so many bytes, at most kStreamBytesMax: with larger blocks, if it would have too many.
+inline constexpr std::uint64_t kStreamBytesMax = std::uint64_t{255} << 30;
+[[nodiscard]] WriterOptions options_for_stream(std::uint64_t bytes, WriterOptions options);
+// Of such a stream, with those options.
 [[nodiscard]] Bound bound_of_stream(std::uint64_t bytes, const WriterOptions& options);
 // Of another node's file whose blocks are passed through.
 [[nodiscard]] inline Bound bound_of(const Summary& other) { return {other.blocks, other.raw_bytes}; }
