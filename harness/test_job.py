@@ -19,6 +19,7 @@ ROOT = Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build"
 
 BUDGET_S = 25 * 60
+AIM_CI_S = 60 * 60  # where the machine is not slow
 BUDGET_CI_S = 84 * 60
 RESERVE_S = 15  # for the summary and for processes to die
 LAST_WORDS = 25  # lines of a failed stage that the summary says again
@@ -201,7 +202,7 @@ def deeper(run):
     run.campaign("tidy", ["harness/checks/tidy.py", BUILD / "release", "180"], 200, ["build release"])
     run.campaign("fuzzing", ["fuzz/run_fuzzers", "10"], 120, ["build asan"])
     # Building them, and hearing that the clean tree is silent, takes most of it.
-    minutes = max(12, min(15, run.left() / 60 - 5))
+    minutes = max(12, min(15, (AIM_CI_S - run.elapsed()) / 60 - 1))
     run.campaign("planted bugs", ["fuzz/planted/run", "--no-assertions", "--share", f"{number % 8}/8",
                                   "--minutes", f"{minutes:.1f}"], int(60 * minutes))
 
