@@ -58,6 +58,8 @@ std::optional<segments::Summary> Scrubber::next_file(const segments::Archive& ar
   while (auto file = archive.next_file(file_)) {
     const segments::FileName name = file->name();
     if (name.group != begun_.group) {
+      file_ = {name.group, segments::FileKind{},
+               Index()};  // no way back to what the last one saves meanwhile
       const auto snapshots = archive.files(name.group, segments::FileKind::snapshot);
       last_ = std::max(archive.end(name.group).value_or(segments::Position{}).entry.index,
                        snapshots.empty() ? Index() : snapshots.back().end.entry.index);

@@ -56,13 +56,18 @@ class Campaign {
     }
   }
 
-  // What another build has run says nothing of this one.
-  bool runs_alike(const RunRecord& sample) {
+  // What another build has run says nothing of this one. A sentence, unless this is the same run here.
+  std::string difference_to(const RunRecord& sample) {
     std::optional<Job> job = Job{sample.seed, sample.respin};
-    bool alike = true;
+    std::string how;
     work([&job] { return std::exchange(job, std::nullopt); },
-         [&](const Job&, const RunRecord& again) { alike = again.chain == sample.chain; });
-    return alike;
+         [&](const Job&, const RunRecord& again) {
+           if (again.chain != sample.chain)
+             how = "is another run in this build: go on with the build that began it, or begin anew";
+           if (again.failure && again.failure->kind == FailureClass::crash)
+             how = "passed before, and now " + again.failure->text;
+         });
+    return how.empty() ? how : fmt::format("seed {} of '{}' {}", sample.seed, options_.file, how);
   }
 
   std::expected<void, std::string> open_file() {
@@ -80,11 +85,8 @@ class Campaign {
     if (!opened) return std::unexpected(opened.error());
     file_.emplace(*std::move(opened));
     options_.simulation = content->head.simulation;
-    if (content->sample && !runs_alike(*content->sample)) {
-      return std::unexpected(fmt::format(
-          "seed {} of '{}' is another run in this build: go on with the build that began it, or begin anew",
-          content->sample->seed, options_.file));
-    }
+    const std::string difference = content->sample ? difference_to(*content->sample) : "";
+    if (!difference.empty()) return std::unexpected(difference);
     options_.seeds = content->head.seeds;
     options_.strategy = content->head.strategy;
     next_ = options_.seeds.first;
