@@ -208,7 +208,7 @@ TEST(Futures, AreManyAndRepeatable) {
 TEST(Futures, ThatDoNotEndDoNotPass) {
   for (const bool killed : {false, true}) {
     Tampering tampering;
-    tampering.messages = [killed, past = getpid()](PeerMessage&) {
+    tampering.replies = [killed, past = getpid()](ClientReply&) {
       if (getpid() == past) return;
       if (killed) (void)raise(SIGKILL);
       _exit(1);

@@ -1,7 +1,7 @@
 // CatchUp: brings what this node lacks from the sealed files of another one: the newest snapshot of a partition's state, and
 // the history between the end of its own and that (Raft §7). It asks for one thing at a time, as it lies in the other's files,
-// and goes on with whoever answers: that another one lacks it says little. What became durable stays, so an interruption costs the segment that was being made, and
-// nothing that is whole of a snapshot.
+// and goes on with whoever answers; that another one lacks it says little. What became durable stays, so an interruption costs
+// the segment that was being made, and nothing that is whole of a snapshot.
 //
 // Invariants
 // - Nothing of what comes is believed: heads, checksums and places must hold, and blocks must follow each other.

@@ -186,6 +186,8 @@ TEST_F(RetentionTest, WhoHasMuchToDropDoesNotWaitForItsTurn) {
     ASSERT_TRUE(alone.until([&] { return alone.node().archive()->segment(group, i) != nullptr; }));
   }
   ASSERT_NE(ask<PartitionsResult>(CreatePartitionsCall{kPartitions}), nullptr);
+  ASSERT_TRUE(alone.until([&] { return alone.node().group(GroupId(kPartitions)) != nullptr; }))
+      << alone.halted;
   limit({1, {}});
   const auto left = [&] { return alone.node().archive()->segment(group, kSegmentsAtOnce) != nullptr; };
   const io::Instant begin = alone.time();

@@ -58,8 +58,8 @@ std::optional<segments::Summary> Scrubber::next_file(const segments::Archive& ar
   while (auto file = archive.next_file(file_)) {
     const segments::FileName name = file->name();
     if (name.group != begun_.group) {
-      file_ = {name.group, segments::FileKind{},
-               Index()};  // no way back to what the last one saves meanwhile
+      // No way back to what the last one saves meanwhile.
+      file_ = {name.group, segments::FileKind{}, Index()};
       const auto snapshots = archive.files(name.group, segments::FileKind::snapshot);
       last_ = std::max(archive.end(name.group).value_or(segments::Position{}).entry.index,
                        snapshots.empty() ? Index() : snapshots.back().end.entry.index);
@@ -139,7 +139,7 @@ std::uint64_t Scrubber::verify_tables(Context& context) {
     finding.what = std::move(what);
     finding.file = kTables[table_];
     finding.offset = offset;
-    context.findings.add(std::move(cause), std::move(finding), context.now.wall);
+    context.findings.add(cause, std::move(finding), context.now.wall);
   };
   if (unreadable) report(table->error()->text, 0, Findings::Unreadable{});
   for (const std::uint64_t offset : table->take_damages())

@@ -373,11 +373,13 @@ TEST(BlockingClient, ACallbackThatThrowsEndsTheProcess) {
   const auto throws = [&options] {
     alarm(60);
     const auto client = Client::connect(options).value();
+    Seen seen;
+    ASSERT_TRUE(client->mount(1, seen.mount_at_end(*client, 1)).has_value());
     Transaction one = saying("thrown", 1);
     one.on_committed = [](const auto&...) { throw std::runtime_error("thrown"); };
     [[maybe_unused]] const Outcome outcome = client->submit(std::move(one)).wait();
   };
-  EXPECT_EXIT(throws(), ::testing::KilledBySignal(SIGABRT), "");
+  EXPECT_EXIT(throws(), ::testing::KilledBySignal(SIGABRT), "thrown");
 }
 
 // A partition without room would hold up those who write to another one.

@@ -556,8 +556,8 @@ void Archive::want(File& file, const BlockKey& key, node::DiskQueue& out) {
   submit_wanted(out);
 }
 
-// Stored blocks: half as many as are still here of those before, of this answer and of the last. So many last in the cache until their reader is back, however many
-// others read (context readahead: Wu, Xi and Xu, "On the design of a new Linux readahead framework", 2008).
+// Stored blocks: half as many as are still here of those before, of this answer and of the last. So many last in the cache until
+// their reader is back, however many others read. The idea is that of context readahead in Linux (Fengguang Wu).
 std::uint32_t Archive::blocks_ahead(const BlockKey& key) const {
   if (key.form != Form::stored || options_.read_ahead == 0) return options_.read_ahead;
   std::uint32_t kept = 0;
