@@ -246,6 +246,8 @@ bool FileWriter::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   if (result.verb == io::DiskVerb::read) {
     reader_->take(result);
   } else if (result.status != io::DiskStatus::ok) {
+    // One that an error has left behind would be in the way of each attempt.
+    if (successor_ && result.status == io::DiskStatus::exists) there_ = true;
     if (why_.empty())
       why_ = std::string(io::name_of(result.verb)) + " failed (" + io::name_of(result.status) + ")";
   } else if (result.verb == io::DiskVerb::create || result.verb == io::DiskVerb::open) {
