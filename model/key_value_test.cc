@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "io/ports/checksum.h"
+#include "io/ports/draw_for_tests.h"
 #include "model/linearizability.h"
 #include "model/witness.h"
 
@@ -16,15 +16,7 @@ namespace {
 
 using History = std::vector<Operation>;
 
-class Draw {
- public:
-  explicit Draw(std::uint64_t seed) : seed_(seed) {}
-  std::uint64_t below(std::uint64_t bound) { return io::keyed_hash(seed_, {++count_}) % bound; }
-
- private:
-  std::uint64_t seed_;
-  std::uint64_t count_ = 0;
-};
+using io::Draw;
 
 // ---- the reference: real strings, every order, nothing pruned
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "io/ports/checksum.h"
+#include "io/ports/draw_for_tests.h"
 #include "model/sequential.h"
 #include "model/witness.h"
 
@@ -124,16 +124,7 @@ std::uint32_t brute_force(const History& history, const typename Reference::Valu
 
 // ---- random histories: a true object, operations that take effect somewhere inside, crashes, and then lies
 
-class Draw {
- public:
-  explicit Draw(std::uint64_t seed) : seed_(seed) {}
-  std::uint64_t below(std::uint64_t bound) { return io::keyed_hash(seed_, {++count_}) % bound; }
-  bool chance(std::uint64_t percent) { return below(100) < percent; }
-
- private:
-  std::uint64_t seed_;
-  std::uint64_t count_ = 0;
-};
+using io::Draw;
 
 struct Shape {
   std::size_t operations = 8;

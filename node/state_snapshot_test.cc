@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "io/ports/checksum.h"
+#include "io/ports/draw_for_tests.h"
 #include "io/ports/endian.h"
 #include "node/test_machine.h"
 
@@ -15,15 +16,7 @@ namespace {
 
 using Saved = std::vector<std::byte>;
 
-class Draw {
- public:
-  explicit Draw(std::uint64_t seed) : seed_(seed) {}
-  std::uint64_t operator()(std::uint64_t bound) { return io::keyed_hash(seed_, {++counter_}) % bound; }
-
- private:
-  std::uint64_t seed_;
-  std::uint64_t counter_ = 0;
-};
+using io::Draw;
 
 Saved save(const log::LogState& log, const cluster::ClusterState* cluster = nullptr) {
   Saved saved;
@@ -37,10 +30,10 @@ Saved save(const log::LogState& log, const cluster::ClusterState* cluster = null
 
 log::LogOptions draw_options(Draw& draw) {
   log::LogOptions options;
-  options.lock_keys_max = static_cast<std::uint32_t>(1 + draw(40));
-  options.sessions.sessions_max = static_cast<std::uint32_t>(1 + draw(8));
-  options.sessions.runs_max = static_cast<std::uint32_t>(options.sessions.sessions_max * (1 + draw(6)));
-  options.sessions.session_expiry = 20 + draw(400);
+  options.lock_keys_max = static_cast<std::uint32_t>(1 + draw.below(40));
+  options.sessions.sessions_max = static_cast<std::uint32_t>(1 + draw.below(8));
+  options.sessions.runs_max = static_cast<std::uint32_t>(options.sessions.sessions_max * (1 + draw.below(6)));
+  options.sessions.session_expiry = 20 + draw.below(400);
   return options;
 }
 
@@ -56,9 +49,9 @@ log::SectionHeader add_records(Draw& draw, log::SectionHeader section, Saved& pa
   const std::size_t begin = payload.size();
   for (std::uint32_t i = 0; i < section.transactions(); ++i) {
     std::vector<LockKey> locks;
-    for (std::uint64_t left = draw(5); left > 0; --left) locks.push_back(key(draw(kKeys)));
+    for (std::uint64_t left = draw.below(5); left > 0; --left) locks.push_back(key(draw.below(kKeys)));
     log::TransactionInput input;
-    (draw(2) == 0 ? input.write_locks : input.append_locks) = locks;
+    (draw.below(2) == 0 ? input.write_locks : input.append_locks) = locks;
     log::append_record(payload, input);
     section.changes += static_cast<std::uint32_t>(locks.size());
   }
@@ -71,22 +64,23 @@ NextEntry draw_entry(Draw& draw, const log::LogState& state) {
   NextEntry entry;
   entry.identity.term = Term(1);
   entry.identity.index = state.applied() + 1;
-  if (draw(9) == 0) return entry;
+  if (draw.below(9) == 0) return entry;
   entry.identity.kind = EntryKind::transactions;
   entry.payload.resize(log::kEntryHeaderBytes);
-  log::EntryHeader header{.first_id = state.next_id(), .time = state.last_time() + 1 + draw(12)};
-  std::uint64_t low = 1 + draw(4);
-  for (std::uint64_t left = 1 + draw(3); left > 0; --left, low += 1 + draw(5)) {  // each session once
+  log::EntryHeader header{.first_id = state.next_id(), .time = state.last_time() + 1 + draw.below(12)};
+  std::uint64_t low = 1 + draw.below(4);
+  for (std::uint64_t left = 1 + draw.below(3); left > 0;
+       --left, low += 1 + draw.below(5)) {  // each session once
     const log::Session* session = state.sessions().find({9, low});
     log::SectionHeader section;
     section.session = {9, low};
-    section.opens = session == nullptr && draw(4) != 0;
+    section.opens = session == nullptr && draw.below(4) != 0;
     const std::uint64_t last = session == nullptr ? 0 : session->last().value;
-    section.first = Sequence(1 + (last > 6 ? last - 6 : 0) + draw(12));
+    section.first = Sequence(1 + (last > 6 ? last - 6 : 0) + draw.below(12));
     if (session != nullptr && session->outcome(section.first)) section.first = session->last() + 1;
-    section.count = static_cast<std::uint32_t>(1 + draw(4));
+    section.count = static_cast<std::uint32_t>(1 + draw.below(4));
     if (session != nullptr) section.count = session->undecided(section.first, section.count);
-    if (draw(5) == 0) section.kind = log::SectionKind::burn;
+    if (draw.below(5) == 0) section.kind = log::SectionKind::burn;
     const std::size_t at = entry.payload.size();
     entry.payload.resize(at + log::kSectionHeaderBytes);
     section = add_records(draw, section, entry.payload);
@@ -120,44 +114,45 @@ void begin_late(log::LogState& state) {
 
 cluster::Command draw_command(Draw& draw, const cluster::ClusterState& state) {
   using Verb = ReaderGroupCall::Verb;
-  const std::string name(1, static_cast<char>('a' + draw(3)));
-  const MemberId member{0, 1 + draw(5)};
+  const std::string name(1, static_cast<char>('a' + draw.below(3)));
+  const MemberId member{0, 1 + draw.below(5)};
   const std::uint32_t partitions = std::max(state.partitions(), 2u);
-  const GroupId id(static_cast<std::uint32_t>(1 + draw(partitions)));
-  switch (draw(13)) {
+  const GroupId id(static_cast<std::uint32_t>(1 + draw.below(partitions)));
+  switch (draw.below(13)) {
     case 0: return cluster::RemoveReaderGroup{name};
     case 1: return cluster::ExpireMember{name, member};
     case 2: return cluster::Report{{name, member, Verb::leave, {}, {}}, partitions};
     case 3:
       if (partitions > 12) break;
-      return cluster::CreatePartitions{
-          partitions, partitions + 1 + static_cast<std::uint32_t>(draw(3)), {{NodeId(1 + draw(3))}, {}, {}}};
+      return cluster::CreatePartitions{partitions,
+                                       partitions + 1 + static_cast<std::uint32_t>(draw.below(3)),
+                                       {{NodeId(1 + draw.below(3))}, {}, {}}};
     case 4:
     case 5:
     case 6: {
       const cluster::ReaderGroup* group = state.find(name);
       if (group == nullptr || group->members().empty()) break;
       const cluster::ReaderGroup::Share& share = *group->find(id);
-      if (draw(3) == 0) return cluster::RevokeShare{name, id, share.epoch};
-      const TxnId next = share.next + draw(9);
-      const ReaderProgress progress{id, share.epoch, next, draw(2) == 0};
+      if (draw.below(3) == 0) return cluster::RevokeShare{name, id, share.epoch};
+      const TxnId next = share.next + draw.below(9);
+      const ReaderProgress progress{id, share.epoch, next, draw.below(2) == 0};
       return cluster::Report{{name, share.owner, Verb::report, {}, {progress}}, partitions};
     }
     case 7: {
       HistoryLimits limits;
-      limits.bytes_max = draw(3);
-      limits.age_max = io::seconds(static_cast<std::int64_t>(draw(3)));
-      limits.once_read = draw(2) == 0;
-      if (draw(3) == 0) return cluster::LimitHistory{partitions, GroupId(), limits};
-      limits.before = TxnId(draw(3));
+      limits.bytes_max = draw.below(3);
+      limits.age_max = io::seconds(static_cast<std::int64_t>(draw.below(3)));
+      limits.once_read = draw.below(2) == 0;
+      if (draw.below(3) == 0) return cluster::LimitHistory{partitions, GroupId(), limits};
+      limits.before = TxnId(draw.below(3));
       return cluster::LimitHistory{partitions, id, limits};
     }
-    case 8: return cluster::RaiseLowWater{partitions, id, state.low_water(id) + draw(3)};
-    case 9: return cluster::MarkForced{static_cast<std::uint32_t>(1 + draw(99))};
+    case 8: return cluster::RaiseLowWater{partitions, id, state.low_water(id) + draw.below(3)};
+    case 9: return cluster::MarkForced{static_cast<std::uint32_t>(1 + draw.below(99))};
     default: break;
   }
-  return cluster::Report{{name, member, Verb::join, io::seconds(static_cast<std::int64_t>(1 + draw(9))), {}},
-                         partitions};
+  return cluster::Report{
+      {name, member, Verb::join, io::seconds(static_cast<std::int64_t>(1 + draw.below(9))), {}}, partitions};
 }
 
 void live(Draw& draw, cluster::ClusterState& state, std::uint64_t commands) {
@@ -169,9 +164,9 @@ void live(Draw& draw, cluster::ClusterState& state, std::uint64_t commands) {
 
 PartitionState load(const Saved& saved, const log::LogOptions& options, bool with_cluster, Draw& draw) {
   StateLoader loader({options, with_cluster});
-  const std::uint64_t piece_max = 1 + draw(200);
+  const std::uint64_t piece_max = 1 + draw.below(200);
   for (std::size_t at = 0; at < saved.size();) {
-    const std::size_t bytes = std::min<std::size_t>(1 + draw(piece_max), saved.size() - at);
+    const std::size_t bytes = std::min<std::size_t>(1 + draw.below(piece_max), saved.size() - at);
     const auto taken = loader.take(std::span(saved).subspan(at, bytes));
     EXPECT_TRUE(taken.has_value()) << taken.error() << " at byte " << at;
     if (!taken) break;
@@ -194,9 +189,9 @@ TEST(StateSnapshot, BuiltInMachinesAreRestoredAsAnyOther) {
     Draw draw(seed);
     const StateKind kind{draw_options(draw), true};
     PartitionState original = kind.begin();
-    if (draw(2) == 0) begin_late(original.log);
-    live(draw, original.log, draw(200));
-    live(draw, *original.cluster, draw(200));
+    if (draw.below(2) == 0) begin_late(original.log);
+    live(draw, original.log, draw.below(200));
+    live(draw, *original.cluster, draw.below(200));
     PartitionState copy = kind.begin();
     copy_by_items(original.log, copy.log);
     copy_by_items(*original.cluster, *copy.cluster);
@@ -213,7 +208,7 @@ TEST(StateSnapshot, ALoadedLogGoesOnAsTheOriginal) {
     const log::LogOptions options = draw_options(draw);
     log::LogState original(options);
     if (seed % 3 == 0) begin_late(original);
-    live(draw, original, draw(120));
+    live(draw, original, draw.below(120));
     log::LogState loaded = load(save(original), options, false, draw).log;
     ASSERT_EQ(save(loaded), save(original)) << "seed " << seed;
     ASSERT_EQ(loaded.base(), original.base());
@@ -240,7 +235,7 @@ TEST(StateSnapshot, ALoadedClusterGoesOnAsTheOriginal) {
   for (std::uint64_t seed = 0; seed < 300; ++seed) {
     Draw draw(seed);
     cluster::ClusterState original;
-    live(draw, original, draw(150));
+    live(draw, original, draw.below(150));
     cluster::ClusterState loaded = *load(save(log, &original), {}, true, draw).cluster;
     for (std::uint64_t i = 0; i < 100; ++i) {
       for (const auto& [name, group] : original.groups()) {
@@ -269,7 +264,7 @@ TEST(StateSnapshot, TheBytesDoNotDependOnThePieces) {
     Saved pieces;
     while (!saver.done()) {
       const std::size_t before = pieces.size();
-      const std::size_t bytes_max = 1 + draw(90);
+      const std::size_t bytes_max = 1 + draw.below(90);
       saver.next(pieces, bytes_max);
       ASSERT_EQ(pieces.size() - before, std::min(bytes_max, whole.size() - before));
     }
@@ -292,7 +287,7 @@ TEST(StateSnapshot, WhatIsDamagedIsRefusedOrMeansWhatItSays) {
     const Saved whole = save(log, &cluster);
     for (std::size_t at = 0; at < whole.size(); ++at) {
       Saved damaged = whole;
-      damaged[at] ^= std::byte{1} << draw(8);
+      damaged[at] ^= std::byte{1} << draw.below(8);
       StateLoader loader({options, true});
       const bool taken = loader.take(damaged).has_value();
       const auto loaded = loader.finish();
@@ -339,11 +334,11 @@ StateKind kind_with(const std::string& name) {
 Saved save(const PartitionState& state, Draw& draw) {
   Saved saved;
   StateSaver saver(state);
-  while (!saver.measure(1 + draw(3000))) {
+  while (!saver.measure(1 + draw.below(3000))) {
   }
   while (!saver.done()) {
     const std::size_t before = saved.size();
-    const std::size_t bytes = 1 + draw(3000);
+    const std::size_t bytes = 1 + draw.below(3000);
     saver.next(saved, bytes);
     EXPECT_LE(saved.size() - before, bytes);
   }
@@ -357,19 +352,19 @@ TEST(StateSnapshot, AMachineGetsBackWhatItSaved) {
     Draw draw(seed);
     const StateKind kind = kind_with("test 1");
     PartitionState original = kind.begin();
-    live(draw, original.log, draw(10));
-    std::vector<Bytes> items(draw(30));
+    live(draw, original.log, draw.below(10));
+    std::vector<Bytes> items(draw.below(30));
     for (Bytes& item : items) {
-      const std::size_t bytes_max = draw(5) == 0 ? 20'000 : 40;
-      const std::size_t bytes = 1 + draw(bytes_max);
-      item = Bytes::copy_of(std::string(bytes, static_cast<char>('a' + draw(26))));
+      const std::size_t bytes_max = draw.below(5) == 0 ? 20'000 : 40;
+      const std::size_t bytes = 1 + draw.below(bytes_max);
+      item = Bytes::copy_of(std::string(bytes, static_cast<char>('a' + draw.below(26))));
       ASSERT_TRUE(original.machine->restore(item).has_value());
     }
     const Saved saved = save(original, draw);
     EXPECT_EQ(save(original, draw), saved) << "cut otherwise";
     StateLoader loader(kind);
     for (std::size_t at = 0; at < saved.size();) {
-      const std::size_t bytes = std::min<std::size_t>(1 + draw(5000), saved.size() - at);
+      const std::size_t bytes = std::min<std::size_t>(1 + draw.below(5000), saved.size() - at);
       ASSERT_TRUE(loader.take(std::span(saved).subspan(at, bytes)).has_value());
       at += bytes;
     }

@@ -3,18 +3,15 @@
 
 #include <vector>
 
-#include "io/ports/checksum.h"
+#include "io/ports/draw_for_tests.h"
 #include "node/client_message.h"
 #include "node/message.h"
 
 namespace reel::wire {
 
-// A keyed counter instead of a stream: sample `n` of a seed is the same in every build.
-class Draw {
+class Draw : public io::Draw {
  public:
-  explicit Draw(std::uint64_t seed) : seed_(seed) {}
-  std::uint64_t u64() { return io::keyed_hash(seed_, {++counter_}); }
-  std::uint64_t below(std::uint64_t bound) { return u64() % bound; }
+  using io::Draw::Draw;
   bool flag() { return (u64() & 1) != 0; }
   Bytes bytes(std::size_t size_max) {
     std::vector<std::byte> content(below(size_max + 1));
@@ -22,10 +19,6 @@ class Draw {
     return Bytes::copy_of(content);
   }
   std::string text(std::size_t size_max) { return std::string(bytes(size_max).text()); }
-
- private:
-  std::uint64_t seed_;
-  std::uint64_t counter_ = 0;
 };
 
 inline EntryId sample_id(Draw& draw) {
