@@ -62,8 +62,10 @@ std::optional<std::string> Dependencies::index_writes() {
     for (const Access& access : history_[each].accesses) {
       if (access.verb != Verb::write) continue;
       const std::uint32_t key = key_of(access.key);
-      last[key] = writes_.size();
-      writes_.push_back({key, access.value, each, kNone, false});
+      const auto [latest, first] = last.try_emplace(key, writes_.size());
+      const auto previous = first ? std::nullopt : std::optional(writes_[latest->second].value);
+      latest->second = writes_.size();
+      writes_.push_back({key, access.value, each, kNone, false, previous});
     }
     for (const auto& [key, write] : last) writes_[write].last = true;
   }
@@ -165,7 +167,8 @@ void Dependencies::look_at_list(std::uint32_t reader, std::size_t access, std::u
   const std::vector<std::uint64_t>& own = local.own;
   if (seen.size() < own.size() || !std::equal(own.rbegin(), own.rend(), seen.rbegin()) ||
       shows_future(reader, access)) {
-    return report_internal(reader, access);
+    report_internal(reader, access);
+    return meet_all(reader, key, seen);
   }
   const std::span<const std::uint64_t> base = seen.first(seen.size() - own.size());
   if (local.read) {
@@ -190,7 +193,10 @@ void Dependencies::look_at_register(std::uint32_t reader, std::size_t access, st
   const std::span<const std::uint64_t> expected = local.own.empty() ? local.base : local.own;
   const bool knows = !local.own.empty() || local.read;
   if (knows && std::equal(seen.begin(), seen.end(), expected.begin(), expected.end())) return;
-  if (!local.own.empty() || shows_future(reader, access)) return report_internal(reader, access);
+  if (!local.own.empty() || shows_future(reader, access)) {
+    report_internal(reader, access);
+    return meet_all(reader, key, seen);
+  }
   if (local.read) {
     report_internal(reader, access);  // and depends on whoever wrote either
     wavering_.emplace(reader, key);
@@ -245,6 +251,11 @@ bool Dependencies::meet(std::uint32_t reader, std::uint32_t key, std::uint64_t v
   return true;
 }
 
+// Of a read that is wrong anyway: weak models allow that, but not what it may show.
+void Dependencies::meet_all(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> values) {
+  for (const std::uint64_t value : values) (void)meet(reader, key, value, find(key, value));
+}
+
 // False if the list contradicts the order.
 bool Dependencies::take_list(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list) {
   const std::vector<Element>& order = keys_[key].order;
@@ -252,7 +263,7 @@ bool Dependencies::take_list(std::uint32_t reader, std::uint32_t key, std::span<
   std::size_t agreed = 0;
   while (agreed < shared && order[agreed].value == list[agreed]) ++agreed;
   if (agreed < shared) {
-    for (const std::uint64_t value : list.subspan(agreed)) (void)meet(reader, key, value, find(key, value));
+    meet_all(reader, key, list.subspan(agreed));
     report(Anomaly::incompatible_order, {reader, keys_[key].ordered_by},
            name(reader) + " and " + name(keys_[key].ordered_by) + " read key " + key_text(key_names_[key]) +
                " differently from element " + text_of(agreed) + " on: " + value_text(list[agreed]) + " and " +
@@ -274,7 +285,15 @@ bool Dependencies::extend(std::uint32_t reader, std::uint32_t key, std::uint64_t
            name(reader) + " read " + value_text(value) + " twice in key " + key_text(key_names_[key]));
     return false;
   }
-  (void)meet(reader, key, value, write);
+  // Between the appends of one transaction there is no dependency that would tell.
+  const auto previous = meet(reader, key, value, write) ? writes_[write].previous : std::nullopt;
+  if (previous && writes_[find(key, *previous)].position == kNone) {
+    const std::uint32_t by = writes_[write].transaction;
+    report(Anomaly::incompatible_order, {reader, by},
+           name(reader) + " read " + value_text(value) + " in key " + key_text(key_names_[key]) +
+               ", and not before it " + value_text(*previous) + ", which " + name(by) +
+               " had appended first");
+  }
   if (write != kNone) writes_[write].position = static_cast<std::uint32_t>(order.size());
   order.push_back({value, write});
   keys_[key].ordered_by = reader;
@@ -468,7 +487,7 @@ void Dependencies::infer_register(std::uint32_t key, std::span<const Read> reads
     }
   }
   precede_all(first_readers, last_writes, key, kNone, Dependency::rw);
-  order_versions(touches_of(key, reads), reads);
+  add_successions(key, order_versions(touches_of(key, reads)), reads);
 }
 
 // By call. A version is named by the last write of its transaction; who read another one is left out.
@@ -495,7 +514,15 @@ std::vector<Dependencies::Touch> Dependencies::touches_of(std::uint32_t key,
   return sorted;
 }
 
-void Dependencies::order_versions(std::span<const Touch> touches, std::span<const Read> reads) {
+std::vector<Dependencies::Succession> Dependencies::order_versions(std::span<const Touch> touches) const {
+  std::vector<Succession> all;
+  // Whoever reads by turns from a replica that is behind and one that is not says the same again and again.
+  std::set<std::tuple<std::uint32_t, std::uint32_t, Level>> said;
+  const auto add = [&](const Succession& one) {
+    // Everything stands behind the initial version anyway.
+    if (one.before == one.after || one.before == kNone) return;
+    if (said.emplace(one.before, one.after, one.level).second) all.push_back(one);
+  };
   const Level by_order_of_process =
       options_.versions == VersionOrder::unknown ? Level::process : Level::plain;
   const Level by_real_time = options_.versions == VersionOrder::linearizable ? Level::plain : Level::realtime;
@@ -504,11 +531,11 @@ void Dependencies::order_versions(std::span<const Touch> touches, std::span<cons
   for (const Touch& touch : touches) {
     if (is_end(history_[touch.transaction])) ends.push_back(&touch);
     if (touch.first != touch.last && options_.writes_follow_reads) {
-      add_version_edge(touch.first, touch.last, Level::plain, reads);
+      add({touch.first, touch.last, Level::plain, touch.transaction, touch.transaction});
     }
     const Touch*& before = by_process[history_[touch.transaction].process];
     if (before != nullptr && history_[before->transaction].returned < history_[touch.transaction].call) {
-      add_version_edge(before->last, touch.first, by_order_of_process, reads);
+      add({before->last, touch.first, by_order_of_process, before->transaction, touch.transaction});
     }
     if (is_end(history_[touch.transaction])) before = &touch;
   }
@@ -526,24 +553,91 @@ void Dependencies::order_versions(std::span<const Touch> touches, std::span<cons
       std::erase_if(open, [&](const Touch* each) { return history_[each->transaction].returned < began; });
       open.push_back(*end);
     }
-    for (const Touch* before : open) add_version_edge(before->last, touch.first, by_real_time, reads);
+    for (const Touch* before : open)
+      add({before->last, touch.first, by_real_time, before->transaction, touch.transaction});
   }
+  return all;
 }
 
-// One version was overwritten by the other, perhaps with some between them.
-void Dependencies::add_version_edge(std::uint32_t before, std::uint32_t after, Level level,
-                                    std::span<const Read> reads) {
-  // Everything stands behind the initial version anyway, and nothing stands before it.
-  if (before == after || before == kNone || after == kNone) return;
-  // Whoever reads by turns from a replica that is behind and one that is not says the same again and again.
-  if (!ordered_.emplace(before, after, level).second) return;
-  const std::uint32_t key = writes_[before].key;
-  const std::uint32_t next = writes_[after].transaction;
-  graph_.add(writes_[before].transaction, next, Dependency::ww, level, key, before, after);
-  const auto readers = std::equal_range(reads.begin(), reads.end(), Read{0, key, before, 0, true},
-                                        [](const Read& a, const Read& b) { return a.write < b.write; });
-  for (auto read = readers.first; read != readers.second; ++read) {
-    graph_.add(read->transaction, next, Dependency::rw, level, key, before, after);
+// A cycle of those up to this level, or one that ends at the initial version; nothing if there is none. Versions that nothing
+// precedes are taken away until none is left (Kahn); from any other, the way back leads into a cycle.
+std::vector<Dependencies::Succession> Dependencies::find_contradiction(std::uint32_t key,
+                                                                       std::span<const Succession> all,
+                                                                       Level level) const {
+  const std::uint32_t base = keys_[key].writes_begin;
+  std::vector<std::vector<std::uint32_t>> successors(keys_[key].writes_end - base);
+  std::vector<std::uint32_t> preceded(successors.size());
+  for (const Succession& one : all) {
+    if (one.level > level) continue;
+    if (one.after == kNone) return {one};
+    successors[one.before - base].push_back(one.after - base);
+    ++preceded[one.after - base];
+  }
+  std::vector<std::uint32_t> taken;
+  for (std::uint32_t each = 0; each < preceded.size(); ++each) {
+    if (preceded[each] == 0) taken.push_back(each);
+  }
+  for (std::size_t next = 0; next < taken.size(); ++next) {
+    for (const std::uint32_t each : successors[taken[next]]) {
+      if (--preceded[each] == 0) taken.push_back(each);
+    }
+  }
+  if (taken.size() == preceded.size()) return {};
+  std::map<std::uint32_t, const Succession*> way_back;  // among those that are left
+  for (const Succession& one : all) {
+    if (one.level <= level && preceded[one.before - base] > 0) way_back[one.after] = &one;
+  }
+  std::uint32_t at = way_back.begin()->first;
+  for (std::size_t step = 0; step < way_back.size(); ++step) at = way_back.at(at)->before;
+  std::vector<Succession> cycle{*way_back.at(at)};
+  while (cycle.back().before != at) cycle.push_back(*way_back.at(cycle.back().before));
+  std::ranges::reverse(cycle);
+  return cycle;
+}
+
+void Dependencies::report_contradiction(std::uint32_t key, std::span<const Succession> cycle, Level level) {
+  constexpr std::size_t kShown = 6;
+  const auto value = [this](std::uint32_t write) {
+    return write == kNone ? "nil" : value_text(writes_[write].value);
+  };
+  std::string text = "the versions of key " + key_text(key_names_[key]) + " have no order";
+  std::vector<std::uint32_t> transactions;
+  for (const Succession& one : cycle.first(std::min(cycle.size(), kShown))) {
+    text += (transactions.empty() ? ": " : "; ") + name(one.first) + " had " + value(one.before) + ", and " +
+            (one.first == one.second ? "wrote " : "when it had ended, " + name(one.second) + " had ") +
+            value(one.after);
+    transactions.insert(transactions.end(), {one.first, one.second});
+  }
+  if (cycle.size() > kShown)
+    text += "; and so through " + text_of(cycle.size() - kShown) + " more, back to the first";
+  transactions.erase(std::unique(transactions.begin(), transactions.end()), transactions.end());
+  report(at_level(Anomaly::cyclic_versions, level), std::move(transactions), text);
+}
+
+// Where they contradict each other, they would make a stale read look like a cycle of writes: from that level on they say nothing
+// of who wrote first. Whatever model could have minded that forbids the contradiction.
+void Dependencies::add_successions(std::uint32_t key, std::span<const Succession> all,
+                                   std::span<const Read> reads) {
+  std::optional<Level> contradicted;
+  if (!find_contradiction(key, all, Level::realtime).empty()) {
+    for (const Level level : {Level::plain, Level::process, Level::realtime}) {
+      const std::vector<Succession> cycle = find_contradiction(key, all, level);
+      if (cycle.empty()) continue;
+      report_contradiction(key, cycle, level);
+      contradicted = level;
+      break;
+    }
+  }
+  for (const auto& [before, after, level, first, second] : all) {
+    if (after == kNone) continue;
+    const std::uint32_t next = writes_[after].transaction;
+    if (!contradicted || level < *contradicted)
+      graph_.add(writes_[before].transaction, next, Dependency::ww, level, key, before, after);
+    const auto readers = std::equal_range(reads.begin(), reads.end(), Read{0, key, before, 0, true},
+                                          [](const Read& a, const Read& b) { return a.write < b.write; });
+    for (auto read = readers.first; read != readers.second; ++read) {
+      graph_.add(read->transaction, next, Dependency::rw, level, key, before, after);
+    }
   }
 }
 

@@ -11,7 +11,6 @@
 #include <set>
 #include <span>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -45,8 +44,9 @@ class Dependencies {
     std::uint32_t key = 0;
     std::uint64_t value = 0;
     std::uint32_t transaction = 0;
-    std::uint32_t position = kNone;  // lists: where it stands in the order of its key
-    bool last = false;               // of its transaction to this key
+    std::uint32_t position = kNone;         // lists: where it stands in the order of its key
+    bool last = false;                      // of its transaction to this key
+    std::optional<std::uint64_t> previous;  // the value that its transaction wrote there before
   };
   // What a transaction saw of a key that others had left there; its own writes are taken off.
   struct Read {
@@ -80,6 +80,14 @@ class Dependencies {
     std::uint32_t last = kNone;
   };
 
+  // One version of a register was overwritten by the other, perhaps with some between them.
+  struct Succession {
+    std::uint32_t before = kNone;
+    std::uint32_t after = kNone;
+    Level level{};
+    std::uint32_t first = 0, second = 0;  // the transactions that met them in this order
+  };
+
   std::uint32_t key_of(std::uint64_t name) const;
   std::uint32_t find(std::uint32_t key, std::uint64_t value) const;
   const ClientTransaction& writer(std::uint32_t write) const { return history_[writes_[write].transaction]; }
@@ -95,6 +103,7 @@ class Dependencies {
   bool shows_future(std::uint32_t reader, std::size_t access) const;
   void report_internal(std::uint32_t reader, std::size_t access);
   bool meet(std::uint32_t reader, std::uint32_t key, std::uint64_t value, std::uint32_t write);
+  void meet_all(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> values);
   bool take_list(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list);
   bool extend(std::uint32_t reader, std::uint32_t key, std::uint64_t value);
 
@@ -108,8 +117,11 @@ class Dependencies {
   void infer_list(std::uint32_t key, std::span<const Read> reads);
   void infer_register(std::uint32_t key, std::span<const Read> reads);
   std::vector<Touch> touches_of(std::uint32_t key, std::span<const Read> reads) const;
-  void order_versions(std::span<const Touch> touches, std::span<const Read> reads);
-  void add_version_edge(std::uint32_t before, std::uint32_t after, Level level, std::span<const Read> reads);
+  std::vector<Succession> order_versions(std::span<const Touch> touches) const;
+  std::vector<Succession> find_contradiction(std::uint32_t key, std::span<const Succession> all,
+                                             Level level) const;
+  void report_contradiction(std::uint32_t key, std::span<const Succession> cycle, Level level);
+  void add_successions(std::uint32_t key, std::span<const Succession> all, std::span<const Read> reads);
 
   // ---- words
   std::string name(std::uint32_t transaction) const { return "T" + std::to_string(transaction); }
@@ -130,8 +142,6 @@ class Dependencies {
   std::vector<Read> reads_;
   // Transaction, key: it read more than one version there, so nothing can be said of which one its writes follow.
   std::set<std::pair<std::uint32_t, std::uint32_t>> wavering_;
-  std::set<std::tuple<std::uint32_t, std::uint32_t, Level>>
-      ordered_;                                                // versions of a register, before and after
   std::set<std::pair<std::uint32_t, std::uint64_t>> garbage_;  // key, value: in an order, and nobody wrote it
   std::vector<std::uint8_t> counted_;
   std::vector<std::uint32_t> to_look_at_;

@@ -28,6 +28,9 @@ constexpr std::array<const char*, kAnomalies> kAnomalyNames{
     "incompatible-order",
     "garbage-read",
     "lost-update",
+    "cyclic-versions",
+    "cyclic-versions-process",
+    "cyclic-versions-realtime",
 };
 
 constexpr std::array<const char*, kIsolations> kIsolationNames{
@@ -58,7 +61,7 @@ constexpr Anomalies up_to(Level level, Each... each) {
 }
 
 constexpr Anomalies kReadUncommitted =
-    all_of(Anomaly::g0, Anomaly::duplicate_elements, Anomaly::garbage_read);
+    all_of(Anomaly::g0, Anomaly::cyclic_versions, Anomaly::duplicate_elements, Anomaly::garbage_read);
 constexpr Anomalies kReadCommitted =
     kReadUncommitted | all_of(Anomaly::g1a, Anomaly::g1b, Anomaly::g1c, Anomaly::dirty_update,
                               Anomaly::incompatible_order, Anomaly::future_read);
@@ -66,7 +69,8 @@ constexpr Anomalies kCursorStability = kReadCommitted | all_of(Anomaly::lost_upd
 
 constexpr Anomalies snapshot_isolation(Level level) {
   return kCursorStability | all_of(Anomaly::internal) |
-         up_to(level, Anomaly::g0, Anomaly::g1c, Anomaly::g_single, Anomaly::g_nonadjacent);
+         up_to(level, Anomaly::cyclic_versions, Anomaly::g0, Anomaly::g1c, Anomaly::g_single,
+               Anomaly::g_nonadjacent);
 }
 constexpr Anomalies serializable(Level level) {
   return snapshot_isolation(level) | up_to(level, Anomaly::g2_item);

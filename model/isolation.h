@@ -25,11 +25,13 @@ enum class Anomaly : std::uint8_t {
   future_read,         // a read shows what the same transaction writes only later
   dirty_update,        // a committed append stands on top of an aborted one
   duplicate_elements,  // one append is in a list twice
-  incompatible_order,  // two reads of a list, neither of which is the beginning of the other
-  garbage_read,        // a read shows what nobody wrote
-  lost_update,         // two transactions read the same version, and both wrote on top of it
+  incompatible_order,  // a read of a list contradicts the order in another one, or that of one transaction's appends
+  garbage_read,  // a read shows what nobody wrote
+  lost_update,   // two transactions read the same version, and both wrote on top of it
+  // At three levels again. What is inferred of the versions of a register fits no order.
+  cyclic_versions,
 };
-inline constexpr std::size_t kAnomalies = 24;
+inline constexpr std::size_t kAnomalies = 27;
 [[nodiscard]] const char* name_of(Anomaly anomaly);
 
 // What a cycle needs to be closed, beside dependencies.

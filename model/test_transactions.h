@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "io/ports/checksum.h"
+#include "io/ports/draw_for_tests.h"
 #include "model/transactions.h"
 
 namespace reel::model::testing {
@@ -59,16 +59,7 @@ inline std::string names_of(const std::vector<Isolation>& models) {
 
 // ---- the reference: every order is tried ---------------------------------------------------------------------------
 
-class Draw {
- public:
-  explicit Draw(std::uint64_t seed) : seed_(seed) {}
-  std::uint64_t below(std::uint64_t bound) { return io::keyed_hash(seed_, {++count_}) % bound; }
-  bool chance(std::uint64_t percent) { return below(100) < percent; }
-
- private:
-  std::uint64_t seed_;
-  std::uint64_t count_ = 0;
-};
+using io::Draw;
 
 using State = std::map<std::uint64_t, List>;
 
@@ -182,7 +173,7 @@ struct Plan {
   std::uint64_t aborts_percent = 10;
   std::uint64_t unknown_percent = 20;
   std::uint64_t dirt_percent = 0;  // of aborted ones, that leave their writes
-  std::uint64_t lies = 0;          // reads that show less than they should
+  std::uint64_t lies = 0;          // reads that show less than they should, or in another order
   bool reads_all = false;          // in the end
 };
 
@@ -267,9 +258,15 @@ class Generator {
     if (history_.transactions.empty()) return;
     ClientTransaction& transaction = history_.transactions[draw_.below(history_.transactions.size())];
     Access& access = transaction.accesses[draw_.below(transaction.accesses.size())];
-    if (access.verb == Verb::read && !access.seen.empty()) {
-      access.seen = access.seen.first(draw_.below(access.seen.size()));
+    if (access.verb != Verb::read || access.seen.empty()) return;
+    List list(access.seen.begin(), access.seen.end());
+    const auto at = list.begin() + static_cast<std::ptrdiff_t>(draw_.below(list.size()));
+    switch (list.size() > 1 ? draw_.below(3) : 0) {
+      case 0: list.erase(at, list.end()); break;
+      case 1: list.erase(at); break;
+      default: std::iter_swap(list.begin(), at);
     }
+    access.seen = history_.read(access.key, std::move(list)).seen;
   }
 
   Draw& draw_;

@@ -94,6 +94,9 @@ std::expected<TransactionReport, std::string> check_transactions(std::span<const
   report.anomalies = std::move(dependencies.anomalies());
   Cycles cycles = dependencies.graph().find_cycles(options.steps_max);
   for (const Cycle& cycle : cycles.found) report.anomalies.push_back(report_of(cycle, dependencies));
+  // Mostly a cycle of transactions tells the same, and better.
+  std::ranges::stable_partition(
+      report.anomalies, [](const AnomalyReport& each) { return each.anomaly < Anomaly::cyclic_versions; });
   for (const AnomalyReport& each : report.anomalies) report.found |= set_of(each.anomaly);
   report.undecided = cycles.undecided;
   if (options.type == DataType::list && report.found == 0) {

@@ -9,7 +9,7 @@
 //   transactions explains everything that was seen.
 // - Registers: sound only; order_search.h is exact for serializability and snapshot isolation. Versions are ordered by what a transaction read
 //   before it wrote, by the initial version, and, at the level of a process or of real time, by who touched the key before
-//   whom. What no such evidence orders stays open, and so may an anomaly.
+//   whom; evidence that contradicts itself is `cyclic-versions`. What no such evidence orders stays open, and so may an anomaly.
 // - An unknown outcome: the transaction counts if somebody who counts read a write of it, and then all of it does, reads
 //   included; else it may be left out. It has no end, so it precedes nobody in real time.
 //
@@ -87,7 +87,7 @@ struct AnomalyReport {
 };
 
 struct TransactionReport {
-  std::vector<AnomalyReport> anomalies;  // one of each name, cycles last
+  std::vector<AnomalyReport> anomalies;  // one of each name; cycles last, of versions at the very end
   Anomalies found = 0;
   // Lists, if nothing was found: those that happened, in an order that is strictly serializable. check_serial_order() says so.
   std::vector<std::uint32_t> order;

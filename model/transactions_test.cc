@@ -184,6 +184,44 @@ TEST(Transactions, IncompatibleOrder) {
   EXPECT_EQ(names_of(check(h)), "incompatible-order");
 }
 
+TEST(Transactions, AppendsOfOneTransactionKeepTheirOrder) {
+  // No dependency leads from a transaction to itself: they could be read in any order, or only the later ones.
+  for (const List& seen : {List{2, 1, 3}, List{1, 3}, List{2, 3}}) {
+    History h;
+    h.add({h.write(1, 1), h.write(1, 2), h.write(1, 3)});
+    h.add({h.read(1, seen)});
+    EXPECT_EQ(check(h).anomalies.at(0).anomaly, Anomaly::incompatible_order);
+    EXPECT_EQ(names_of(check(h).strongest()), "read-uncommitted");
+  }
+}
+
+TEST(Transactions, AnInternalAnomalyHidesNoOther) {
+  // Weak models allow it, and what else the read shows could pass with it.
+  for (const DataType type : {DataType::list, DataType::reg}) {
+    History h;
+    h.add({h.write(1, 1), h.read(1, {9})});
+    expect(h, {"internal garbage-read", ""}, type);
+    h.add({h.write(1, 9)}, Fate::aborted);
+    expect(h, {"internal G1a", "read-uncommitted"}, type);
+  }
+}
+
+TEST(Transactions, CyclicVersions) {
+  // A stale read could be called a dirty write, or, of the initial version, break an assumption unseen.
+  for (const List& stale : {List{1}, List{}}) {
+    History h;
+    h.add(1, 0, 1, {h.write(1, 1)});
+    h.add(2, 2, 3, {h.write(1, 2)});
+    h.add(3, 4, 5, {h.read(1, stale)});
+    const auto report =
+        check_transactions(h.transactions, {.type = DataType::reg, .versions = VersionOrder::linearizable});
+    EXPECT_EQ(report->anomalies.back().anomaly, Anomaly::cyclic_versions);
+    EXPECT_EQ(names_of(*report).find("G0"), std::string::npos);
+    EXPECT_NE(report->anomalies.back().text.find("T1 had 2, and when it had ended, T2 had "),
+              std::string::npos);
+  }
+}
+
 TEST(Transactions, GarbageRead) {
   // Something could be read that nobody wrote.
   History h;
@@ -284,7 +322,7 @@ TEST(Transactions, RegistersAreOrderedByWhatIsKnown) {
   stale.add(1, 0, 1, {stale.write(1, 1)});
   stale.add(2, 2, 3, {stale.write(1, 2)});
   stale.add(3, 4, 5, {stale.read(1, {1})});
-  expect(stale, {"G0-realtime G-single-realtime", "strong-session-serializable"}, DataType::reg);
+  expect(stale, {"G-single-realtime cyclic-versions-realtime", "strong-session-serializable"}, DataType::reg);
   History intermediate;
   intermediate.add({intermediate.write(1, 1), intermediate.write(1, 2)});
   intermediate.add({intermediate.read(1, {1})});

@@ -266,6 +266,7 @@ Exit CheckCommand::check_objects(const std::string& text, HistoryFormat of, cons
   show_done();
   if (json) {
     Json out = json_head(of, rules, judgement.verdict, history.size());
+    out["skipped"] = count.skipped;
     if (judgement.first_bad) out["first_bad"] = json_of(history, *judgement.first_bad);
     if (judgement.verdict == Verdict::ok) out["witness"] = judgement.witness;
     out["core"] = Json::array();
@@ -345,6 +346,7 @@ Exit CheckCommand::check_transactions(const std::string& text, HistoryFormat of,
   const std::size_t transactions = history.transactions().size();
   if (json) {
     Json out = json_head(of, rules, judgement->verdict, transactions);
+    out["skipped"] = count.skipped;
     if (!judgement->witness.empty()) out["witness"] = judgement->witness;
     for (const model::AnomalyReport& each : report.anomalies) {
       out["anomalies"].push_back(

@@ -18,6 +18,31 @@ bool is_name(const Form& form) {
          form.kind == Form::Kind::symbol;
 }
 
+bool is_alphanumeric(char c) {
+  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+}
+
+// What ends with the process, and what begins with the type; nothing if the line is no event.
+std::optional<std::pair<std::string_view, std::string_view>> divide_log_line(std::string_view line) {
+  constexpr std::size_t kNowhere = std::string_view::npos;
+  // The lines of a stack trace have tabs, too.
+  const std::size_t tab = line.find('\t');
+  if (tab != kNowhere && line.substr(tab + 1).starts_with(':'))
+    return {{line.substr(0, tab), line.substr(tab + 1)}};
+  // Spaces are everywhere: here it takes a number, a type and a keyword.
+  for (std::size_t at = line.find(" :"); at != kNowhere; at = line.find(" :", at + 1)) {
+    const std::size_t type_end = line.find(' ', at + 1);
+    if (type_end == kNowhere || !type_of(line.substr(at + 2, type_end - at - 2))) continue;
+    const std::size_t f = line.find_first_not_of(' ', type_end);
+    const std::string_view before = line.substr(0, line.find_last_not_of(' ', at) + 1);
+    const std::string_view process = before.substr(before.find_last_of(' ') + 1);
+    if (f != kNowhere && line[f] == ':' && !process.empty() &&
+        process.find_first_not_of("0123456789") == kNowhere)
+      return {{before, line.substr(at + 1)}};
+  }
+  return std::nullopt;
+}
+
 class EventReader {
  public:
   EventReader(std::string_view text, const EventSink& sink) : text_(text), sink_(sink) {}
@@ -51,9 +76,13 @@ class EventReader {
 
 bool EventReader::read_edn() {
   FormReader reader(text_, Notation::edn);
-  const bool vector = reader.take('[');
+  const char end = reader.take('[') ? ']' : reader.take('(') ? ')' : '\0';
   while (!reader.at_end()) {
-    if (vector && reader.take(']')) {
+    if (reader.take("#_")) {
+      if (!reader.read(forms_)) return fail(reader.line(), reader.problem());
+      continue;
+    }
+    if (end != '\0' && reader.take(end)) {
       return reader.at_end() || fail(reader.line(), "there is something behind the vector's end");
     }
     const std::uint64_t line = reader.line();
@@ -61,7 +90,7 @@ bool EventReader::read_edn() {
     if (!form) return fail(reader.line(), reader.problem());
     if (!take_map(*form, line)) return false;
   }
-  return !vector || fail(reader.line(), "a ']' is missing at the end");
+  return end == '\0' || fail(reader.line(), std::string("a '") + end + "' is missing at the end");
 }
 
 bool EventReader::read_lines(HistoryFormat format) {
@@ -89,28 +118,27 @@ bool EventReader::read_json_line(std::string_view line, std::uint64_t number) {
 }
 
 bool EventReader::read_log_line(std::string_view line, std::uint64_t number) {
-  // The lines of a stack trace have tabs, too.
-  const std::size_t tab = line.find('\t');
-  if (tab == std::string_view::npos || !line.substr(tab + 1).starts_with(':')) {
+  const auto divided = divide_log_line(line);
+  if (!divided) {
     ++count_.skipped;
     return true;
   }
   Event event;
   event.line = number;
-  const std::string_view before = line.substr(0, tab);
+  const auto [before, behind] = *divided;
   const std::string_view process = before.substr(before.find_last_of(' ') + 1);
   FormReader name(process, Notation::edn, number);
   const std::optional<Form> who = name.read(forms_);
   std::string problem = "the word before the first tab is no process";
   if (!who || !name.at_end()) return fail(number, std::move(problem));
   problem.clear();
-  const bool client = take_process(*who, line.substr(tab + 1).starts_with(":info"), event, problem);
+  const bool client = take_process(*who, behind.starts_with(":info"), event, problem);
   if (!problem.empty()) return fail(number, std::move(problem));
   if (!client) {
     ++count_.skipped;
     return true;
   }
-  FormReader rest(line.substr(tab + 1), Notation::edn, number);
+  FormReader rest(behind, Notation::edn, number);
   Form fields[2];
   for (Form& field : fields) {
     const std::optional<Form> read = rest.read(forms_);
@@ -129,6 +157,7 @@ bool EventReader::read_log_line(std::string_view line, std::uint64_t number) {
     if (!value) return fail(number, rest.problem());
     event.value = &*value;
   }
+  event.has_error = !rest.at_end() && !(rest.take("nil") && rest.at_end());
   return hand_over(event);
 }
 
@@ -169,6 +198,8 @@ bool EventReader::take_map(const Form& map, std::uint64_t line) {
   event.key = forms_.find(map, "key");
   event.value = forms_.find(map, "value");
   event.id = forms_.find(map, "id");
+  const Form* error = forms_.find(map, "error");
+  event.has_error = error != nullptr && error->kind != Form::Kind::nil;
   return hand_over(event);
 }
 
@@ -203,9 +234,12 @@ HistoryFormat guess_format(std::string_view text) {
   const std::size_t first = text.find_first_not_of(" \t\r\n");
   if (first == std::string_view::npos) return HistoryFormat::jsonl;
   const char c = text[first];
+  const std::size_t second = text.find_first_not_of(" \t\r\n", first + 1);
+  // "[main] INFO ..."
+  if (c == '[' && second != std::string_view::npos && is_alphanumeric(text[second]))
+    return HistoryFormat::jepsen_log;
   if (c == '[' || c == '#' || c == ';' || c == '(') return HistoryFormat::edn;
   if (c != '{') return HistoryFormat::jepsen_log;
-  const std::size_t second = text.find_first_not_of(" \t\r\n", first + 1);
   const bool json = second == std::string_view::npos || text[second] == '"' || text[second] == '}';
   return json ? HistoryFormat::jsonl : HistoryFormat::edn;
 }

@@ -3,10 +3,11 @@
 // Formats:
 //   jsonl   an object a line: {"process": 0, "type": "invoke", "f": "write", "key": "x", "value": 1}. `type` is invoke, ok, fail
 //           (it did not happen) or info (nobody knows); `key`, `value` and, for a log, `id` are given where they mean something.
-//           Everything else is ignored. Empty lines are skipped.
-//   edn     the same as maps, which is what Jepsen stores: one behind the other, or in one vector.
-//   jepsen-log  the lines that Jepsen prints: anything, then process, type, f and value divided by tabs. Lines without a tab and
-//           a ':' behind it are no events.
+//           A failure
+//           with an `error` is no evidence. Everything else is ignored. Empty lines are skipped.
+//   edn     the same as maps, which is what Jepsen stores: one behind the other, or in one vector or list.
+//   jepsen-log  the lines that Jepsen prints: anything, then process, type, f and value divided by tabs, or by the spaces that
+//           a terminal has made of them. Other lines are no events.
 // Events stand in the order in which they happened. A process is a number from 0 on. Events of one that has a name are skipped
 // if it is a nemesis, or if they are `info`; any other would be a client's, and is refused.
 #pragma once
@@ -38,6 +39,7 @@ struct Event {
   const Form* key = nullptr;    // nullptr: not given
   const Form* value = nullptr;  // likewise
   const Form* id = nullptr;     // likewise
+  bool has_error = false;       // it comes with a reason: `error`, or a fifth column of a log
 };
 
 struct Malformed {

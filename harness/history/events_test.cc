@@ -25,6 +25,7 @@ Result read(const std::string& text, HistoryFormat format) {
         if (event.key != nullptr) shown += " key " + text_of(*event.key, forms);
         if (event.value != nullptr) shown += " " + text_of(*event.value, forms);
         if (event.id != nullptr) shown += " id " + text_of(*event.id, forms);
+        if (event.has_error) shown += " with a reason";
         result.events.push_back(shown);
         return event.f == "refuse" ? std::optional<std::string>("refused") : std::nullopt;
       });
@@ -71,9 +72,10 @@ TEST(Events, EdnOneBehindTheOtherOrInAVector) {
   const std::string other =
       "#jepsen.history.Op{:index 1, :process 0 :type :fail :f :cas #_ :skipped :value (1 0) :error {:a "
       "#{1}}}";
-  const std::vector<std::string> expected{"1 0 invoke cas [1 0]", "2 0 fail cas [1 0]"};
+  const std::vector<std::string> expected{"1 0 invoke cas [1 0]", "2 0 fail cas [1 0] with a reason"};
   EXPECT_EQ(read(one + other, HistoryFormat::edn).events, expected);
   EXPECT_EQ(read("[" + one + other + "]\n", HistoryFormat::edn).events, expected);
+  EXPECT_EQ(read("(" + one + other + " #_{:a 1})", HistoryFormat::edn).events, expected);
   EXPECT_EQ(read("[]", HistoryFormat::edn).problem, "");
   EXPECT_EQ(read("", HistoryFormat::edn).problem, "");
 }
@@ -95,6 +97,19 @@ TEST(Events, JepsenLog) {
   EXPECT_EQ(result.skipped, 4u);
 }
 
+TEST(Events, JepsenLogAsATerminalShowsIt) {
+  // Events that have lost their tabs could be passed over, and the rest be judged as if it were all.
+  const Result result = read(
+      "INFO  jepsen.util - 1   :invoke :read   nil\n"
+      " {:count 3 :ok 2 :fail 1}\n"
+      "1   :fail   :cas [1 2]  :timed-out\n"
+      "1\t:fail\t:cas\t[1 2]\tnil\n",
+      HistoryFormat::jepsen_log);
+  EXPECT_EQ(result.events,
+            (std::vector<std::string>{"1 1 invoke read nil", "3 1 fail cas [1 2] with a reason",
+                                      "4 1 fail cas [1 2]"}));
+}
+
 TEST(Events, WhatIsNoClientIsSkipped) {
   // The nemesis has no history of its own.
   EXPECT_EQ(read("{:process :nemesis, :type :info, :f :start}", HistoryFormat::edn).skipped, 1u);
@@ -114,6 +129,7 @@ TEST(Events, FormatsAreToldByTheirFirstCharacters) {
   EXPECT_EQ(guess_format("; comment"), HistoryFormat::edn);
   EXPECT_EQ(guess_format("#jepsen.history.Op{"), HistoryFormat::edn);
   EXPECT_EQ(guess_format("INFO  jepsen.util - 0"), HistoryFormat::jepsen_log);
+  EXPECT_EQ(guess_format("[main] INFO"), HistoryFormat::jepsen_log);
   EXPECT_EQ(guess_format("2024-01-01"), HistoryFormat::jepsen_log);
   EXPECT_EQ(guess_format(""), HistoryFormat::jsonl);
 }
@@ -174,6 +190,9 @@ TEST(Forms, EdnValues) {
   EXPECT_EQ(edn("\"a\\\"b\\\\\""), "\"a\\\"b\\\\\"");
   EXPECT_EQ(edn("1 2"), "1 and more");
   EXPECT_EQ(edn("#_1 2"), "2");
+  EXPECT_EQ(edn("#object[java.net.Foo 0x1b2c3d \"x\"]"), "[java.net.Foo 0x1b2c3d \"x\"]");
+  EXPECT_EQ(edn("[##Inf #'a/b #\"a\\d\\\"\" #:a{:b 1}]"), "[##Inf #'a/b #\"a\\d\\\"\" {:b 1}]");
+  EXPECT_EQ(edn("#\"a\\"), "problem: a '\"' is missing at the end of a string");
   EXPECT_EQ(edn("1x"), "problem: '1x' is no number");
   EXPECT_EQ(edn("\"a"), "problem: a '\"' is missing at the end of a string");
   EXPECT_EQ(edn("\"\\q\""), "problem: a string has an escape that is none");

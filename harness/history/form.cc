@@ -157,6 +157,13 @@ bool FormReader::take(char wanted) {
   return true;
 }
 
+bool FormReader::take(std::string_view wanted) {
+  skip_space();
+  if (ended() || !text_.substr(at_).starts_with(wanted)) return false;
+  at_ += wanted.size();
+  return true;
+}
+
 std::optional<Form> FormReader::read(Forms& forms) {
   forms.nodes_.clear();
   forms.decoded_.clear();
@@ -196,11 +203,17 @@ bool FormReader::read_dispatch(Forms& forms, Form& form, unsigned depth) {
     form.is_set = true;
     return read_parts(forms, form, '}', depth);
   }
+  if (text_[at_] == '"') return read_pattern(form);
+  if (text_[at_] == '#' || text_[at_] == '\'') {
+    --at_;
+    return read_word(form);
+  }
   Form skipped;
   if (text_[at_] == '_') {
     ++at_;
     if (!read_form(forms, skipped, depth + 1)) return false;
-  } else if (!read_word(skipped) || skipped.kind != Form::Kind::symbol) {
+  } else if (!read_word(skipped) ||
+             (skipped.kind != Form::Kind::symbol && skipped.kind != Form::Kind::keyword)) {
     return fail("a '#' is followed by neither a tag nor a set");
   }
   return read_form(forms, form, depth + 1);
@@ -218,8 +231,7 @@ bool FormReader::read_parts(Forms& forms, Form& form, char end, unsigned depth) 
   const std::size_t parts_from = open_.size();
   while (!take(end)) {
     if (ended()) return fail(std::string("a '") + end + "' is missing");
-    if (text_.substr(at_, 2) == "#_") {
-      at_ += 2;
+    if (take("#_")) {
       Form skipped;
       if (!read_form(forms, skipped, depth + 1)) return false;
       continue;
@@ -270,6 +282,19 @@ bool FormReader::read_object(Forms& forms, Form& form, unsigned depth) {
     if (!take('}')) return fail("a '}' or a ',' is missing");
   }
   close(forms, form, parts_from);
+  return true;
+}
+
+// Its escapes are a regular expression's, and stay.
+bool FormReader::read_pattern(Form& form) {
+  const std::size_t begin = at_ - 1;
+  for (++at_; !ended() && text_[at_] != '"'; ++at_) {
+    if (text_[at_] == '\\' && at_ + 1 < text_.size()) ++at_;
+    if (text_[at_] == '\n') ++line_;
+  }
+  if (ended()) return fail("a '\"' is missing at the end of a string");
+  form.kind = Form::Kind::symbol;
+  form.text = text_.substr(begin, ++at_ - begin);
   return true;
 }
 
@@ -380,6 +405,10 @@ bool FormReader::read_number(std::string_view word, Form& form) {
   form.kind = whole ? Form::Kind::integer : Form::Kind::number;
   form.text = digits;
   if (whole || notation_ == Notation::json) return true;
+  if (digits.size() > 2 && digits.starts_with("0x") &&
+      digits.find_first_not_of("0123456789abcdefABCDEF", 2) == std::string_view::npos) {
+    return true;
+  }
   const bool good = std::all_of(digits.begin(), digits.end(), [](char c) {
     return is_digit(c) || c == '.' || c == 'e' || c == 'E' || c == '+' || c == '-' || c == '/' || c == 'M';
   });

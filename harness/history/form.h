@@ -1,7 +1,8 @@
 // Forms: the values that histories of other systems are written in, as JSON or as a part of EDN (Clojure's notation).
 //
 // Of EDN: nil, true, false, numbers, strings, characters, keywords, symbols, vectors, lists, sets and maps; comments, `#_` and
-// tags, which are skipped (`#jepsen.history.Op{...}` is read as the map). Of JSON everything.
+// tags, which are skipped (`#jepsen.history.Op{...}` is read as the map). And what Clojure prints beside EDN: hexadecimal
+// numbers, `##Inf`, `#'var`, `#"pattern"`, `#:namespace{...}` (without the namespace). Of JSON everything.
 //
 // Bounds: 64 levels of nesting, 2^32 - 1 parts of one form. A form refers to the text that it was read from.
 #pragma once
@@ -63,6 +64,7 @@ class FormReader {
   [[nodiscard]] bool at_end();
   // Takes this character if it is the next behind space and comments.
   [[nodiscard]] bool take(char wanted);
+  [[nodiscard]] bool take(std::string_view wanted);  // likewise
   // Nothing if there is no well-formed one here: problem() says why.
   [[nodiscard]] std::optional<Form> read(Forms& forms);
 
@@ -77,6 +79,7 @@ class FormReader {
   bool read_object(Forms& forms, Form& form, unsigned depth);
   bool read_array(Forms& forms, Form& form, unsigned depth);
   bool read_dispatch(Forms& forms, Form& form, unsigned depth);
+  bool read_pattern(Form& form);
   bool read_string(Forms& forms, Form& form);
   bool read_escape(std::string& out);
   bool read_code_unit(std::uint32_t& unit);

@@ -11,6 +11,7 @@
 
 #include "harness/history/object_part.h"
 #include "io/ports/checksum.h"
+#include "io/ports/draw_for_tests.h"
 #include "model/sequential.h"
 
 namespace reel::harness {
@@ -111,6 +112,7 @@ TEST(Meaning, AFailedCasIsEvidenceOrNothing) {
   rules.failed_cas = FailedCas::evidence;
   // A reason instead of the value: then it tells nothing.
   EXPECT_TRUE(is_ok("0 invoke write 1; 0 ok write 1; 0 invoke cas [1 2]; 0 fail cas :timed-out", rules));
+  EXPECT_TRUE(is_ok(lines + " :error :connection-refused", rules));
 }
 
 TEST(Meaning, AnUnknownOutcomeIsMaybeOrNever) {
@@ -289,15 +291,7 @@ TEST(Judge, AnEndedBudgetIsNoVerdict) {
 
 // ---- against brute force
 
-class Draw {
- public:
-  explicit Draw(std::uint64_t seed) : seed_(seed) {}
-  std::uint64_t below(std::uint64_t bound) { return io::keyed_hash(seed_, {++count_}) % bound; }
-
- private:
-  std::uint64_t seed_;
-  std::uint64_t count_ = 0;
-};
+using io::Draw;
 
 // Any events in any order that is a history: outcomes are drawn, so most are illegal sooner or later.
 std::string random_history(Draw& draw, CheckModel model, std::uint64_t keys, std::uint64_t total) {

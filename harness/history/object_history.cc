@@ -198,18 +198,19 @@ ObjectHistory::Problem ObjectHistory::complete(const Event& event, const Forms& 
     case EventType::ok: operation.returned = events_; return take_output(event, parts.value, forms, at);
     case EventType::fail:
       operation.returned = events_;
-      take_failure(parts.value, forms, at);
+      take_failure(event, parts.value, forms, at);
       return std::nullopt;
     case EventType::info: sources_[at].ended_line = 0; break;
   }
   return std::nullopt;
 }
 
-// Only a failed compare-and-set may tell something, and only if its value is not the reason why it failed.
-void ObjectHistory::take_failure(const Form* value, const Forms& forms, std::uint32_t at) {
+// Only a failed compare-and-set may tell something, and only if no reason is given why it failed, not as its value either.
+void ObjectHistory::take_failure(const Event& event, const Form* value, const Forms& forms,
+                                 std::uint32_t at) {
   Operation& operation = operations_[at];
   const bool compared = rules_.model == CheckModel::cas_register && operation.verb == reg::kCas &&
-                        rules_.failed_cas == FailedCas::evidence;
+                        rules_.failed_cas == FailedCas::evidence && !event.has_error;
   Operation again;
   const bool plain =
       is_nil(value) || (value->kind == Form::Kind::list && !take_register_input("cas", value, forms, again) &&

@@ -83,7 +83,7 @@ class ObjectHistory {
   Problem take_register_output(const Form* value, const Forms& forms, std::uint32_t at);
   Problem take_kv_output(const Form* value, const Forms& forms, std::uint32_t at);
   Problem take_log_output(const Event& event, const Form* value, const Forms& forms, std::uint32_t at);
-  void take_failure(const Form* value, const Forms& forms, std::uint32_t at);
+  void take_failure(const Event& event, const Form* value, const Forms& forms, std::uint32_t at);
   std::uint32_t key_of(const Form* key, const Forms& forms);
   std::uint64_t add_string(std::string text);
 
