@@ -96,24 +96,41 @@ class Link {
     const auto has_room = [&] { return handed_[partition] < kHandedMax; };
     room_.wait_until(lock, deadline, [&] { return has_room() || mailbox_ == nullptr; });
     if (!has_room() || mailbox_ == nullptr) return false;
-    ++handed_[partition];
+    if (++handed_[partition] == kHandedMax && partition) ++full_;
     return true;
   }
   void taken(Partition partition) {
     const std::lock_guard lock(mutex_);
-    const auto handed = handed_.find(partition);
-    const bool was_full = handed->second == kHandedMax;
-    if (--handed->second == 0) handed_.erase(handed);
-    if (was_full) room_.notify_all();
+    free_place(partition);
+  }
+  // One that had named a key has to wait, and does so at its own partition's cost, be that full or not.
+  void move_to(std::uint32_t partition) {
+    const std::lock_guard lock(mutex_);
+    if (++handed_[partition] == kHandedMax) ++full_;
+    free_place(std::nullopt);
+  }
+  // Then whoever names a key has to find out whether it is that one's.
+  bool has_a_full_partition() const {
+    const std::lock_guard lock(mutex_);
+    return full_ > 0;
   }
 
  private:
+  void free_place(Partition partition) {
+    const auto handed = handed_.find(partition);
+    const bool was_full = handed->second == kHandedMax;
+    if (--handed->second == 0) handed_.erase(handed);
+    if (was_full && partition) --full_;
+    if (was_full) room_.notify_all();
+  }
+
   mutable std::mutex mutex_;
   std::condition_variable room_;
   std::thread::id home_;
   std::shared_ptr<real::Mailbox> mailbox_;  // nullptr: the client is gone
   AsyncClient* client_ = nullptr;
   std::map<Partition, std::size_t> handed_;  // and not yet taken
+  std::size_t full_ = 0;                     // partitions with kHandedMax of them, or more
 };
 
 }  // namespace
@@ -210,6 +227,12 @@ class Handed {
   // Before the first submit(): where its key belongs, so that it keeps its order there.
   void settle(const std::function<std::uint32_t(std::string_view)>& partition_of) {
     if (!transaction_.partition && partition_of) transaction_.partition = partition_of(transaction_.key);
+  }
+
+  void wait_in_its_partition() {
+    if (place_ || !transaction_.partition) return;
+    place_ = transaction_.partition;
+    state_->link->move_to(*place_);
   }
 
   // What became of it, as far as can be said now; false: it has to wait for room, and those of `full` partitions behind it.
@@ -346,6 +369,7 @@ class Client::Inside {
   }
 
   void run(std::promise<std::expected<void, Error>> ready);
+  Link::Partition ask_partition(const std::string& key, Time::time_point deadline);
   void take(Handed handed);
   void submit_waiting();
   void wait_for_room();
@@ -385,6 +409,7 @@ void Client::Inside::take(Handed handed) {
   handed.order = ++taken_;
   handed.settle(options_.partition_of);
   if (handed.submit(link_->client(), full_)) return;
+  handed.wait_in_its_partition();
   waiting_.push_back(std::move(handed));
   if (!waits_for_room_) wait_for_room();
 }
@@ -407,6 +432,15 @@ void Client::Inside::wait_for_room() {
   loop_->keep(link_->client().when_room().exclusiveJoin(kj::mv(late)).then([this] { submit_waiting(); }));
 }
 
+// Of the client's thread. Nothing: that is gone, or did not say it in time.
+Link::Partition Client::Inside::ask_partition(const std::string& key, Time::time_point deadline) {
+  auto promise = std::make_shared<std::promise<Link::Partition>>();
+  auto answer = promise->get_future();
+  link_->post([this, key, promise = std::move(promise)] { promise->set_value(options_.partition_of(key)); });
+  if (answer.wait_until(deadline) != std::future_status::ready) return std::nullopt;
+  return value_of<Link::Partition>(std::move(answer), std::nullopt);
+}
+
 Pending Client::Inside::submit(Transaction transaction) {
   auto state = std::make_shared<Pending::State>(link_);
   const auto timeout = transaction.timeout.count() > 0 ? transaction.timeout : options_.submit_timeout;
@@ -426,6 +460,9 @@ Pending Client::Inside::submit(Transaction transaction) {
       state->number = submitted->number;
     }
     return Pending(state);
+  }
+  if (!transaction.partition && options_.partition_of && link_->has_a_full_partition()) {
+    transaction.partition = ask_partition(transaction.key, deadline);
   }
   if (!link_->hand_over(transaction.partition, deadline)) {
     fail(std::move(transaction), state, ended_as(Outcome::Kind::burned, "there was no room for it in time"));

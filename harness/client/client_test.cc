@@ -382,10 +382,11 @@ TEST(BlockingClient, ACallbackThatThrowsEndsTheProcess) {
   EXPECT_EXIT(throws(), ::testing::KilledBySignal(SIGABRT), "thrown");
 }
 
-// A partition without room would hold up those who write to another one.
-TEST(BlockingClient, AFullPartitionHoldsUpNoOther) {
+// Fills partition 0, and writes to partition 1 meanwhile, by `say`(data, partition).
+void write_beside_a_full_partition(const std::function<Transaction(std::string, std::uint32_t)>& say) {
   ConnectOptions options = server().options();
   options.outstanding_max = 2;
+  options.partition_of = [](std::string_view key) { return static_cast<std::uint32_t>(key.size()); };
   const auto client = server().client(options);
   Seen seen;
   ASSERT_TRUE(client->mount(0, seen.mount_at_end(*client, 0)).has_value());
@@ -395,7 +396,7 @@ TEST(BlockingClient, AFullPartitionHoldsUpNoOther) {
   std::vector<std::thread> threads;
   std::atomic<int> told = 0;
   for (int i = 0; i < 1100; ++i) {  // more than may wait
-    Transaction one = saying("waits");
+    Transaction one = say("waits", 0);
     one.timeout = seconds(2);
     one.on_failed = [&](const Outcome&) { ++told; };
     one.on_applied = [&](const Outcome&, Applied) { ++told; };
@@ -408,11 +409,24 @@ TEST(BlockingClient, AFullPartitionHoldsUpNoOther) {
     }
   }
   const auto before = std::chrono::steady_clock::now();
-  for (int i = 0; i < 10; ++i) EXPECT_TRUE(client->submit(saying("passes", 1)).wait().committed());
+  for (int i = 0; i < 10; ++i) EXPECT_TRUE(client->submit(say("passes", 1)).wait().committed());
   EXPECT_LT(std::chrono::steady_clock::now() - before, seconds(2)) << "as long as the others wait";
   for (std::thread& thread : threads) thread.join();
   ASSERT_TRUE(client->resume(0, Verdict::skip));
   EXPECT_TRUE(eventually([&] { return told == 1100; })) << told << ": some have heard nothing";
+}
+
+// A partition without room would hold up those who write to another one.
+TEST(BlockingClient, AFullPartitionHoldsUpNoOther) { write_beside_a_full_partition(saying); }
+
+// Likewise where only the client's thread knows which partition is meant.
+TEST(BlockingClient, AFullPartitionHoldsUpNoOtherKey) {
+  write_beside_a_full_partition([](std::string data, std::uint32_t partition) {
+    Transaction transaction = saying(std::move(data));
+    transaction.partition.reset();
+    transaction.key = std::string(partition, 'k');
+    return transaction;
+  });
 }
 
 // What members of a reader group saw; on their clients' threads.

@@ -7,7 +7,10 @@
 namespace reel::client {
 
 Appender::Appender(const AppenderOptions& options)
-    : options_(options), next_(options.first), silent_(options.nodes.size()) {
+    : options_(options),
+      timeout_(options.call_timeout, options.nodes.size()),
+      next_(options.first),
+      silent_(options.nodes.size()) {
   REEL_ASSERT(options.first.value > 0);
   REEL_ASSERT(!options.nodes.empty());
   REEL_ASSERT(options.outstanding_max <= log::kSessionWindow / 2);
@@ -47,6 +50,7 @@ void Appender::pump(const io::Now& now, Calls& out) {
   if (failure_) return;
   if (first_expiry() <= now.monotonic) {
     ++repeats_.timed_out;
+    timeout_.expired(chunks_.front().block.size());
     silent_[target_] = true;
     untouched_ = false;
     fall_back(NodeId(), options_.backoff_min, now, out);
@@ -75,7 +79,7 @@ void Appender::send(Chunk& chunk, const io::Now& now, Calls& out) {
   const NodeId to = another ? options_.nodes[(target_ + 1) % options_.nodes.size()] : target();
   chunk.call = out.make(to, std::move(call));
   const bool early = REEL_BUGGIFY(options_.rare, "client.times_out_early", first, retries_);
-  chunk.expires = now.monotonic + (early ? options_.call_timeout / 16 : options_.call_timeout);
+  chunk.expires = now.monotonic + timeout_.of(chunk.block.size()) / (early ? 16 : 1);
   ++in_flight_;
 }
 
@@ -116,6 +120,7 @@ bool Appender::on_reply(io::CallId call, const ClientReply& reply, const io::Now
   }
   outcomes.runs.insert(outcomes.runs.end(), result->runs.begin(), result->runs.end());
   outcomes.refusals.insert(outcomes.refusals.end(), result->refusals.begin(), result->refusals.end());
+  timeout_.succeeded(chunk->expires - now.monotonic);
   chunk->done = true;
   chunk->call = io::CallId(0);
   --in_flight_;

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "io/ports/time.h"
+#include "node/client/call_timeout.h"
 #include "node/client/calls.h"
 #include "node/client_message.h"
 #include "node/knob.h"
@@ -40,7 +41,7 @@ struct AppenderOptions {
   REEL_KNOB(std::uint32_t, call_transactions_max, 1024, 1, 128)
   REEL_KNOB(std::uint32_t, call_bytes_max, 512u << 10, 1u << 10, 1u << 16)
   REEL_KNOB(std::uint32_t, calls_in_flight_max, 8, 1, 8)
-  // Then the call counts as lost.
+  // Then the call counts as lost; later over a slow link (call_timeout.h).
   REEL_KNOB(io::Duration, call_timeout, io::seconds(2), io::milliseconds(250), io::seconds(2))
   REEL_KNOB(io::Duration, backoff_min, io::milliseconds(5), io::milliseconds(1), io::milliseconds(20))
   REEL_KNOB(io::Duration, backoff_max, io::milliseconds(500), io::milliseconds(50), io::seconds(1))
@@ -110,6 +111,7 @@ class Appender {
   void on_error(Chunk& chunk, const CallError& error, const io::Now& now, Calls& out);
 
   AppenderOptions options_;
+  CallTimeout timeout_;
   std::deque<Chunk> chunks_;       // unanswered and cut into calls, in order of sequence
   std::vector<std::byte> staged_;  // submitted, not yet cut
   std::vector<std::uint32_t> staged_ends_;

@@ -276,6 +276,7 @@ void GroupReader::on_error(const CallError& error, const io::Now& now, Calls& ou
       next_report_ = io::Instant{INT64_MIN};
       return;
     case ErrorCode::unauthorized:
+    case ErrorCode::no_common_version:
     case ErrorCode::malformed:
     case ErrorCode::too_large:
       sent_.reset();

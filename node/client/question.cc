@@ -57,10 +57,22 @@ bool answers(const ClientCall& call, const ClientReply& reply) {
       call);
 }
 
+// What the call or its answer may carry, where that is more than some words.
+std::uint64_t bytes_of(const ClientCall& call) {
+  if (const auto* feed = std::get_if<FeedCall>(&call)) return std::max(feed->bytes_max, kEntryBytesMax);
+  if (const auto* append = std::get_if<AppendCall>(&call)) return append->block.size();
+  if (std::holds_alternative<RestoreCall>(call)) return kRestoreCallBytesMax;
+  if (std::holds_alternative<QueryCall>(call)) return kQueryAnswerBytesMax;
+  return std::holds_alternative<TransactionCall>(call) ? kTransactionBytesMax : 0;
+}
+
 }  // namespace
 
 Question::Question(QuestionOptions options)
-    : options_(std::move(options)), target_(options_.first), resume_at_(options_.not_before) {
+    : options_(std::move(options)),
+      timeout_(kCallTimeout, options_.nodes.size()),
+      target_(options_.first),
+      resume_at_(options_.not_before) {
   REEL_ASSERT(!options_.nodes.empty());
   target_ %= options_.nodes.size();
 }
@@ -78,11 +90,12 @@ void Question::pump(const io::Now& now, Calls& out) {
   if (call_.value != 0) {
     if (expires_ > now.monotonic) return;
     out.cancel(call_);
+    timeout_.expired(bytes_of(options_.body));
     turn_to(NodeId(), now);
   }
   if (now.monotonic < resume_at_) return;
   call_ = out.make(target(), options_.body);
-  expires_ = now.monotonic + kCallTimeout;
+  expires_ = now.monotonic + timeout_.of(bytes_of(options_.body));
 }
 
 bool Question::on_reply(io::CallId call, const ClientReply& reply, const io::Now& now) {

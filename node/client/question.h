@@ -1,7 +1,7 @@
 // Question: one call that may be repeated, made until it has an answer, as pure logic. It asks node after node, and the
 // leader that they name, until one gives a result, or an error that asking again does not change.
 //
-// Bounds: one call at a time, of at most kCallTimeout; pauses double from kPauseMin to kPauseMax; ends at its deadline at the
+// Bounds: one call at a time, of kCallTimeout, or more if it is large and slow (call_timeout.h); pauses double from kPauseMin to kPauseMax; ends at its deadline at the
 // latest, counted from the first pump() behind it, as deadline_exceeded.
 #pragma once
 
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "io/ports/time.h"
+#include "node/client/call_timeout.h"
 #include "node/client/calls.h"
 #include "node/client_message.h"
 #include "node/rare.h"
@@ -54,6 +55,7 @@ class Question {
   void turn_to(NodeId hint, const io::Now& now);
 
   QuestionOptions options_;
+  CallTimeout timeout_;
   std::size_t target_;
   io::CallId call_;  // 0: none is out
   io::Instant expires_ = io::kNever;

@@ -9,6 +9,7 @@ namespace reel::client {
 
 Reader::Reader(const ReaderOptions& options)
     : options_(options),
+      timeout_(options.call_timeout, options.nodes.size()),
       seeking_(options.from_time > 0),
       next_(options.from),
       silences_(options.nodes.size()) {
@@ -23,6 +24,9 @@ void Reader::pump(const io::Now& now, Calls& out) {
     out.cancel(call_);
     ++repeats_.timed_out;
     was_silent();
+    // An idle log gives no answer that would tell of a fast link: a dead node must not pass for a slow one.
+    const auto silent = std::ranges::count_if(silences_, [](const Silence& one) { return one.in_a_row > 0; });
+    if (2 * silent > std::ssize(silences_)) timeout_.expired(answer_bytes());
     fall_back(now);
   }
   if (now.monotonic < resume_at_) return;
@@ -38,13 +42,13 @@ void Reader::pump(const io::Now& now, Calls& out) {
   if (seeking_) feed.from_time = options_.from_time;
   feed.filter = options_.filter;
   call_ = out.make(target(), feed);
-  expires_ = now.monotonic + feed.wait + options_.call_timeout;
+  expires_ = now.monotonic + feed.wait + timeout_.of(answer_bytes());
 }
 
 bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& now, Calls&) {
   if (call.value == 0 || call != call_) return false;
   call_ = io::CallId(0);
-  expires_ = io::kNever;
+  const io::Duration left = std::exchange(expires_, io::kNever) - now.monotonic;
   silences_[target_] = {};
   if (REEL_BUGGIFY(options_.rare, "client.drops_what_came", call.value, next_.value)) {
     fall_back(now);
@@ -56,7 +60,9 @@ bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& 
     high_water_ = std::max(high_water_, result->high_water);
     answered_ = true;
     failures_ = 0;
-    if (!has_news()) {
+    if (has_news()) {
+      timeout_.succeeded(left);
+    } else {
       // Nothing new here. That node may be cut off from those who know more: let another one answer next.
       turn_to_next();
       if (options_.wait.ns == 0) resume_at_ = now.monotonic + options_.backoff_min;
@@ -67,7 +73,7 @@ bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& 
   // Nobody can bring what history has dropped, and going on behind it is not a reader's to decide.
   if (error != nullptr &&
       (error->code == ErrorCode::unauthorized || error->code == ErrorCode::no_such_partition ||
-       error->code == ErrorCode::truncated)) {
+       error->code == ErrorCode::no_common_version || error->code == ErrorCode::truncated)) {
     failure_ = error->text;
     truncated_ = error->code == ErrorCode::truncated;
     return true;

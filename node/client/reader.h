@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "io/ports/time.h"
+#include "node/client/call_timeout.h"
 #include "node/client/calls.h"
 #include "node/client_message.h"
 #include "node/knob.h"
@@ -34,7 +35,7 @@ struct ReaderOptions {
   REEL_KNOB(std::uint32_t, bytes_max, 1u << 20, 64, 1u << 14)  // credit of one call
   // Long poll at the end of the log; 0: just look.
   REEL_KNOB(io::Duration, wait, io::seconds(10), io::milliseconds(20), io::seconds(1))
-  // On top of `wait`.
+  // On top of `wait`; more over a slow link (call_timeout.h).
   REEL_KNOB(io::Duration, call_timeout, io::seconds(5), io::milliseconds(250), io::seconds(2))
   REEL_KNOB(io::Duration, backoff_min, io::milliseconds(5), io::milliseconds(1), io::milliseconds(20))
   REEL_KNOB(io::Duration, backoff_max, io::milliseconds(500), io::milliseconds(50), io::seconds(1))
@@ -98,6 +99,8 @@ class Reader {
       visit(transaction);
     }
   }
+  // An answer has one entry at least, whatever the credit.
+  std::uint64_t answer_bytes() const { return std::max(options_.bytes_max, kEntryBytesMax); }
   void take(const FeedResult& result);
   // Why no correct node sends this; nothing if one may.
   std::optional<std::string> fault_of(const FeedResult& result) const;
@@ -111,6 +114,7 @@ class Reader {
   void turn_to_next();
 
   ReaderOptions options_;
+  CallTimeout timeout_;
   std::vector<Bytes> entries_;
   std::vector<CommittedRecord> matches_;
   TxnId looked_at_;  // when they are handed over, all before this was; 0: nothing is said

@@ -75,7 +75,10 @@ const char* name_of(SubmitOutcome::Kind kind) {
 }
 
 Submitter::Submitter(const SubmitterOptions& options)
-    : options_(options), known_(options.opened), opened_(options.opened) {
+    : options_(options),
+      timeout_(options.call_timeout, options.nodes.size()),
+      known_(options.opened),
+      opened_(options.opened) {
   REEL_ASSERT(!options.nodes.empty());
   REEL_ASSERT(options.outstanding_max > 0 && options.outstanding_max <= kSessionSpanMax);
   REEL_ASSERT(options.bytes_max > 0 && options.attempts_max > 0);
@@ -370,7 +373,7 @@ bool Submitter::has_room() const {
 void Submitter::note_sent(io::CallId call, Sent sent, const io::Now& now) {
   sent.to = target();
   const bool early = REEL_BUGGIFY(options_.rare, "client.times_out_early", call.value);
-  sent.expires = now.monotonic + (early ? options_.call_timeout / 16 : options_.call_timeout);
+  sent.expires = now.monotonic + timeout_.of(sent.bytes) / (early ? 16 : 1);
   appends_ += sent.what == Sent::What::append ? 1 : 0;
   resolving_ += sent.what == Sent::What::resolve ? 1 : 0;
   opening_ = opening_ || sent.what == Sent::What::open;
@@ -421,6 +424,7 @@ void Submitter::send_ready(const io::Now& now, Calls& out) {
   append.first = sent.first.sequence;
   append.count = static_cast<std::uint32_t>(sent.submits.size());
   append.block = Bytes::copy_of(block);
+  sent.bytes = block.size();
   const io::CallId call = out.make(target(), std::move(append));
   note_sent(call, std::move(sent), now);
 }
@@ -448,6 +452,7 @@ void Submitter::forget_call(const Sent& sent) {
 }
 
 void Submitter::time_out(const io::Now& now, Calls& out) {
+  std::optional<std::uint64_t> bytes;  // of the largest
   for (auto at = calls_.begin(); at != calls_.end();) {
     if (at->second.expires > now.monotonic) {
       ++at;
@@ -458,8 +463,12 @@ void Submitter::time_out(const io::Now& now, Calls& out) {
     at = calls_.erase(at);
     forget_call(sent);
     ++repeats_.timed_out;
+    // Those that were sent before an earlier one was given up are no news.
+    if (sent.to == target() && (pipelining_ || calls_.empty()))
+      bytes = std::max(bytes.value_or(0), sent.bytes);
     lose(sent, NodeId(), options_.backoff_min, now);
   }
+  if (bytes) timeout_.expired(*bytes);
 }
 
 bool Submitter::on_failed(io::CallId call, const io::Now& now, Calls&) {
@@ -482,6 +491,7 @@ bool Submitter::on_reply(io::CallId call, const ClientReply& reply, const io::No
     on_error(sent, *error, now, out);
   } else if (sent.what == Sent::What::append && appended != nullptr &&
              covers(*appended, sent.first.sequence, sent.submits.size())) {
+    timeout_.succeeded(sent.expires - now.monotonic);
     succeeded(now);
     on_appended(sent, *appended, now);
   } else if (sent.what != Sent::What::append && resolved != nullptr) {

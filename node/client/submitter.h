@@ -33,6 +33,7 @@
 #include <vector>
 
 #include "io/ports/time.h"
+#include "node/client/call_timeout.h"
 #include "node/client/calls.h"
 #include "node/client_message.h"
 #include "node/knob.h"
@@ -209,6 +210,7 @@ class Submitter {
     io::Instant expires;
     Number first;
     std::vector<SubmitId> submits;  // of first, first + 1, …
+    std::uint64_t bytes = 0;        // of an append's block
   };
 
   // ---- sessions
@@ -250,6 +252,7 @@ class Submitter {
   void fail(const CallError& error, Calls& out);
 
   SubmitterOptions options_;
+  CallTimeout timeout_;
   std::map<SubmitId, Request> requests_;
   // Each request is in the one that its state says.
   std::set<SubmitId> fresh_;
