@@ -8,6 +8,7 @@
 
 #include "harness/open_file.h"
 #include "node/segments/block.h"
+#include "node/segments/file_check.h"
 
 namespace reel::harness {
 namespace {
@@ -50,6 +51,14 @@ class Inspection {
                  name.kind == FileKind::snapshot ? name.index : Index());
     }
     auto first = seal_in(file, 0, bytes);
+    if (!segments::is_size_of_a_file(bytes)) {
+      if (first.has_value() || first.error() != segments::DecodeError::empty) {
+        return add("it has not the size that it had", std::nullopt, name.index,
+                   name.kind == FileKind::snapshot ? name.index : Index());
+      }
+      ++found_.unfinished;
+      return;
+    }
     const auto last = seal_in(file, bytes - kSectorBytes, bytes);
     if (!first && !last) {
       const bool begun = first.error() == segments::DecodeError::empty &&
@@ -208,7 +217,7 @@ std::expected<SealedDirectory, std::string> read_sealed_files(const std::string&
   if (error) return std::unexpected(directory + ": " + error.message());
   std::ranges::sort(names);
   for (const auto& [name, bytes] : names) {
-    if (bytes < 3 * kSectorBytes || bytes % kSectorBytes != 0) {
+    if (bytes < kSectorBytes) {
       ++found.unfinished;
     } else {
       inspection.look_at((std::filesystem::path(directory) / text_of(name)).string(), name, bytes);

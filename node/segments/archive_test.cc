@@ -549,6 +549,41 @@ TEST(Archive, ATakenNameIsLeftAlone) {
   EXPECT_TRUE(holds(shelf, history, 0, 30));
 }
 
+// Could a file that somebody has cut short pass for one that was never done, and be removed?
+TEST(Archive, AFileOfAnOddSizeStaysIfItWasSealed) {
+  const History history = test_history(4, 30, 900);
+  Shelf shelf;
+  const std::string name = text_of(shelf.write(history, 0, 30, small_blocks()).summary.name());
+  for (const bool sealed : {true, false}) {
+    TestDisk::Image image = shelf.disk.image();
+    --image.at(name).size;
+    if (!sealed) image.at(name).sectors.erase(0);
+    Shelf again{TestDisk(image)};
+    EXPECT_EQ(again.disk.image().size(), sealed ? 1u : 0u);
+    EXPECT_EQ(again.archive.totals().damaged, sealed ? 1u : 0u);
+  }
+}
+
+// Could a successor that an error has left on the disk be in the way of every later one?
+TEST(Archive, WhatIsLeftOfASuccessorCostsOneAttempt) {
+  const History history = test_history(4, 30, 900);
+  Shelf shelf;
+  const auto attempt = [&] {
+    SegmentWriter segment(kTestStamp, history.group, {}, {30, 1 << 16}, small_blocks(), true);
+    shelf.fill(segment, history, 0, 30);
+    shelf.settle();
+    return segment.done();
+  };
+  shelf.disk.fault = [](const io::DiskRequest& request) {
+    const bool fails = request.verb == DiskVerb::sync || request.verb == DiskVerb::remove;
+    return fails ? io::DiskStatus::io_error : io::DiskStatus::ok;
+  };
+  ASSERT_FALSE(attempt());
+  ASSERT_FALSE(shelf.disk.image().empty());
+  shelf.disk.fault = nullptr;
+  EXPECT_TRUE(attempt() || attempt());
+}
+
 // Could an entry of the largest size not fit into a block, or ruin the bound of its file?
 TEST(Archive, TheLargestEntryFits) {
   History history{GroupId(1), {}, {}};

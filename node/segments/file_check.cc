@@ -5,11 +5,8 @@
 #include "node/journal/patience.h"
 
 namespace reel::segments {
-namespace {
 
-constexpr std::uint64_t kFileBytesMin = 3 * kSectorBytes;
-
-}  // namespace
+bool is_size_of_a_file(std::uint64_t bytes) { return bytes >= 3 * kSectorBytes && bytes % kSectorBytes == 0; }
 
 const char* name_of(Problem problem) {
   switch (problem) {
@@ -56,8 +53,7 @@ void FileCheck::submit(Step step, node::DiskQueue& out) {
 }
 
 void FileCheck::start(node::DiskQueue& out) {
-  if (file_bytes_ >= kFileBytesMin && file_bytes_ % kSectorBytes == 0) return submit(Step::opening, out);
-  submit(Step::removing, out);  // the size of a sealed file is as durable as its seals
+  submit(file_bytes_ >= kSectorBytes ? Step::opening : Step::removing, out);
 }
 
 void FileCheck::judge(Verdict verdict, node::DiskQueue& out) {
@@ -93,6 +89,9 @@ void FileCheck::on_first(const io::DiskResult& result, node::DiskQueue& out) {
   if (seal) return judge(std::move(*seal), out);
   first_ = seal.error();
   if (first_ == Problem::unsupported || first_ == Problem::foreign) return judge(first_, out);
+  // The size of a sealed file is as durable as its seals: this one was never done, or somebody has cut it.
+  if (!is_size_of_a_file(file_bytes_))
+    return first_ == Problem::missing ? judge(Unfinished{}, out) : judge(first_, out);
   submit(Step::reading_last, out);
 }
 

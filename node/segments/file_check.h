@@ -18,6 +18,9 @@
 
 namespace reel::segments {
 
+// Two seals, and whole sectors between them.
+[[nodiscard]] bool is_size_of_a_file(std::uint64_t bytes);
+
 enum class Problem : std::uint8_t {
   missing,      // files before and behind are there, but none with these entries
   unreadable,   // the device fails
