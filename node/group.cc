@@ -479,8 +479,8 @@ bool Group::pump(Context& context) {
   any |= propose(context);
   any |= ask_for_bodies(context);
   look_for_loss(context);
-  if (!feeds_.empty() && (advanced || bodies || feed_deadline_ <= context.now.monotonic))
-    any |= answer_feeds(context);
+  if (advanced || bodies || feed_deadline_ <= context.now.monotonic) wake_feeds();
+  if (feeds_due_ > 0) any |= answer_feeds(context);
   if (bodies && !lookups_.empty()) any |= answer_lookups(context);
   if (!reads_ready_.empty() || answers_at_ != io::kNever) any |= answer_reads(context);
   trim_read_cache();
@@ -494,13 +494,14 @@ io::Instant Group::deadline() const {
   const bool proposes_later = !queue_.empty() || (coordinator_ && coordinator_->has_commands());
   const io::Instant quorum = proposes_later ? io::earliest(quorum_until_, gathering_.until()) : io::kNever;
   const io::Instant ask_mending = mender_ && mender_->question() ? mend_ask_at_ : io::kNever;
-  return io::earliest(feed_deadline_, answers_at_, members, pause_.end(), quorum, fetch_at_, compact_at_, ask,
-                      mend_at_, ask_mending, asks_at_, next_timer());
+  return io::earliest(feed_deadline_, feeds_at_, answers_at_, members, pause_.end(), quorum, fetch_at_,
+                      compact_at_, ask, mend_at_, ask_mending, asks_at_, next_timer());
 }
 
 // What waits for something that the node shares out has to look for it: the disk, the manifest, a turn to compact.
 bool Group::rests() const {
-  if (!replayed_ || failure_ || coordinator_ || is_loading()) return false;
+  if (failure_ || coordinator_ || is_loading()) return false;
+  if (!replayed_) return !reads_.empty();
   const bool log_rests = core_.last_index() == state_.applied() && core_.commit() == state_.applied() &&
                          !is_writing() && core_.faults().empty();
   const bool writes = !appends_.empty() || !saves_.empty() || !repairs_.empty() || !held_.empty();

@@ -86,6 +86,10 @@ struct GroupOptions {
   REEL_KNOB(std::uint32_t, feeds_waiting_max, 65536, 8, 64)
   // Of payload that one answer with a filter looks at; one entry at least.
   REEL_KNOB(std::uint32_t, feed_scan_bytes_max, 4u << 20, 256, 1u << 16)
+  // Of one answer without a filter; at most kFeedEntriesMax.
+  REEL_KNOB(std::uint32_t, feed_entries_max, kFeedEntriesMax, 1, 16)
+  // Of payload that feeds that have waited are given or look at in one step; one feed at least. The others come with the next.
+  REEL_KNOB(std::uint32_t, feed_step_bytes_max, 8u << 20, 1u << 12, 1u << 16)
   REEL_KNOB(std::uint32_t, reads_waiting_max, 16384, 4, 64)  // linearizable high-water marks
   REEL_KNOB(io::Duration, feed_wait_max, io::seconds(60), io::milliseconds(10), io::seconds(1))
   // Messages that wait for bodies from disk; beyond: dropped.
@@ -464,9 +468,11 @@ class Group {
   std::expected<TxnId, segments::Lack> first_in_history(std::uint64_t time, Context& context);
 
   // -- readers
+  void wake_feeds();
   bool answer_feeds(Context& context);
   void keep_waiting(const WaitingFeed& waiting, const Context& context);
   bool answer_feed(WaitingFeed& waiting, Context& context);
+  bool feed_has_room(std::size_t entries, std::uint64_t bytes, std::uint64_t bytes_max) const;
   bool answer_entries(const WaitingFeed& waiting, Context& context);
   bool answer_matches(WaitingFeed& waiting, Context& context);
   bool answer_selected(const WaitingFeed& waiting, log::Selection& selection,
@@ -578,7 +584,10 @@ class Group {
   bool compacts_later_ = false;       // there is enough to save, and something else comes first
 
   std::deque<WaitingFeed> feeds_;
-  io::Instant feed_deadline_ = io::kNever;
+  std::size_t feeds_due_ = 0;               // the first so many were not looked at since something happened
+  io::Instant feeds_at_ = io::kNever;       // when they are, if it is not at once
+  io::Instant feed_deadline_ = io::kNever;  // the earliest of the others
+  std::uint64_t fed_bytes_ = 0;             // that feeds have cost in this step
   std::deque<WaitingLookup> lookups_;
   std::map<std::uint64_t, WaitingRead> read_contexts_;
   std::uint64_t last_read_context_ = 0;

@@ -597,7 +597,7 @@ std::expected<Group::History, segments::Lack> Group::read_history(TxnId from, st
       const auto transactions = transactions_in(entry);
       if (!transactions) return std::unexpected(segments::Lack::damaged);
       if (history.payloads.empty() && transactions->first + transactions->count <= from) continue;
-      if (!history.payloads.empty() && bytes + entry.payload.size() > bytes_max) return history;
+      if (!feed_has_room(history.payloads.size(), bytes + entry.payload.size(), bytes_max)) return history;
       bytes += entry.payload.size();
       history.payloads.push_back(entry.payload);
       history.last = entry.identity.index;

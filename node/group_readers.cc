@@ -32,6 +32,8 @@ constexpr io::Duration kReadAgain = io::milliseconds(50);
 constexpr std::size_t kAnswersAtOnce = 64;
 constexpr std::size_t kAnswersAtOnceBytes = 1u << 20;
 constexpr io::Duration kBetweenAnswers = io::microseconds(50);
+// An answer to a feed, however small, takes about as long as so much payload.
+constexpr std::uint64_t kFeedAnswerBytes = 8u << 10;
 
 }  // namespace
 
@@ -111,6 +113,11 @@ bool Group::is_dropped(segments::Lack lack, const Context& context) const {
          oldest->begin.next_id <= context.cluster->low_water(id_);
 }
 
+// For one more entry behind so many, with which the answer would have `bytes`.
+bool Group::feed_has_room(std::size_t entries, std::uint64_t bytes, std::uint64_t bytes_max) const {
+  return entries == 0 || (entries < options_.feed_entries_max && bytes <= bytes_max);
+}
+
 bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
   FeedResult result;
   result.high_water = state_.next_id();
@@ -122,6 +129,7 @@ bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
     note(NoteMark{"group.feeds_history"}, context);
     result.entries = std::move(history->payloads);
     for (const Bytes& payload : result.entries) bytes += payload.size();
+    fed_bytes_ += bytes;
     at = history->last + 1;
     if (at < core_.first_index()) {
       reply(waiting.call, std::move(result), context);
@@ -133,7 +141,7 @@ bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
   for (; at <= state_.applied(); ++at) {
     const EntryIdentity identity = *core_.at(at);
     if (identity.kind != EntryKind::transactions) continue;
-    if (!result.entries.empty() && bytes + identity.size > waiting.feed.bytes_max) break;
+    if (!feed_has_room(result.entries.size(), bytes + identity.size, waiting.feed.bytes_max)) break;
     const Bytes* body = body_of(at);
     if (body == nullptr) {
       want(at, context);
@@ -141,6 +149,7 @@ bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
       break;
     }
     bytes += body->size();
+    fed_bytes_ += body->size();
     result.entries.push_back(*body);
   }
   reply(waiting.call, std::move(result), context);
@@ -176,6 +185,7 @@ bool Group::answer_matches(WaitingFeed& waiting, Context& context) {
       continue;
     }
     scanned += body->size();
+    fed_bytes_ += body->size();
     const auto walk = selection.walk(*body);
     if (walk == log::Selection::Walk::malformed) {
       fail("entry " + std::to_string(at.value) + " holds records that cannot be read: restore the node");
@@ -198,6 +208,7 @@ bool Group::answer_matches(WaitingFeed& waiting, Context& context) {
 bool Group::answer_selected(const WaitingFeed& waiting, log::Selection& selection,
                             const std::vector<Bytes>& payloads, Context& context) {
   for (const Bytes& payload : payloads) {
+    fed_bytes_ += payload.size();
     const auto walk = selection.walk(payload);
     if (walk == log::Selection::Walk::malformed)
       return refuse_lack(waiting.call, segments::Lack::damaged, context);
@@ -251,18 +262,28 @@ bool Group::answer_lookups(Context& context) {
                        [&](const WaitingLookup& waiting) { return answer_lookup(waiting, context); }) > 0;
 }
 
-bool Group::answer_feeds(Context& context) {
-  bool any = false;
+void Group::wake_feeds() {
+  feeds_due_ = feeds_.size();
   feed_deadline_ = io::kNever;
-  for (std::size_t i = feeds_.size(); i > 0; --i) {
+}
+
+// By turns. Thousands may wait for one large entry, and a leader that is silent for as long as that takes is deposed.
+bool Group::answer_feeds(Context& context) {
+  if (feeds_at_ != io::kNever && feeds_at_ > context.now.monotonic) return false;
+  REEL_ASSERT(feeds_due_ <= feeds_.size());
+  bool any = false;
+  for (fed_bytes_ = 0; feeds_due_ > 0 && fed_bytes_ < options_.feed_step_bytes_max; --feeds_due_) {
     WaitingFeed waiting = feeds_.front();
     feeds_.pop_front();
     if (answer_feed(waiting, context)) {
+      fed_bytes_ += kFeedAnswerBytes;
       any = true;
     } else {
       keep_waiting(waiting, context);
     }
   }
+  if (feeds_due_ > 0) note(NoteMark{"group.feeds_by_turns"}, context);
+  feeds_at_ = feeds_due_ > 0 ? context.now.monotonic + kBetweenAnswers : io::kNever;
   return any;
 }
 
@@ -362,7 +383,8 @@ bool Group::on_cancelled(std::span<const io::CallId> calls) {
   // An append that is admitted stays: its outcome is decided whether or not anybody waits.
   std::size_t ended = std::erase_if(restoring_, is_one);
   ended += std::erase_if(feeds_, is_one);
-  if (feeds_.empty()) feed_deadline_ = io::kNever;
+  feeds_due_ = std::min(feeds_due_, feeds_.size());
+  if (feeds_.empty()) feed_deadline_ = feeds_at_ = io::kNever;
   ended += std::erase_if(lookups_, is_one);
   ended += std::erase_if(read_contexts_, [&](const auto& entry) { return is_one(entry.second); });
   ended += std::erase_if(reads_ready_, is_one);

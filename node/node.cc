@@ -640,13 +640,12 @@ void Node::pump_groups(Context& context) {
   for (std::size_t i = 0; i < groups_.size(); ++i) {
     if (due_[i] == kAwake && groups_[i]->compacts()) ++compactions_;
   }
-  serving_ = true;
   for (std::size_t i = 0; i < groups_.size(); ++i) {
     const GroupId id(static_cast<std::uint32_t>(i + 1));
     if (due_[i] > context.now.monotonic && context.pinned != id) {
       // In production this is nothing. A simulation looks now and then, and nothing must come of it.
       const auto at = static_cast<std::uint64_t>(context.now.monotonic.ns);
-      if (REEL_BUGGIFY(options_.rare, "node.looks_at_a_partition_at_rest", id.value, at)) {
+      if (i < replayed_ && REEL_BUGGIFY(options_.rare, "node.looks_at_a_partition_at_rest", id.value, at)) {
         pump_resting(i, context);
       }
       continue;
@@ -655,9 +654,10 @@ void Node::pump_groups(Context& context) {
     while (group.pump(context)) {
     }
     has_base_ = has_base_ || group.state().base() != log::Base();
-    serving_ = serving_ && group.replayed();
     due_[i] = group.rests() ? group.deadline() : kAwake;
   }
+  while (replayed_ < groups_.size() && groups_[replayed_]->replayed()) ++replayed_;
+  serving_ = replayed_ == groups_.size();
 }
 
 void Node::pump_resting(std::size_t at, Context& context) {

@@ -194,6 +194,7 @@ class Node {
   // When each is looked at again. Most partitions rest most of the time, and a step costs them one comparison.
   static constexpr io::Instant kAwake{INT64_MIN};
   std::vector<io::Instant> due_;
+  std::size_t replayed_ = 0;  // the first so many have read their logs
   PeerLives peer_lives_;
   std::uint32_t creating_ = 0;        // groups up to here are written to the manifest
   std::uint64_t creating_saved_ = 0;  // when its updates up to here are durable, they are there

@@ -1,6 +1,6 @@
 // What partitions at rest cost one that works: processor time of a node for an append to one partition, while all others have
-// nothing to do. One node is the whole cluster, on a disk in memory. Prints one JSON line for each number of partitions. Not a
-// timed test: figures belong into reports.
+// nothing to do; and for an entry at a start, when all have written by turns. One node is the whole cluster, on a disk in memory.
+// Prints one JSON line of each for each number of partitions. Not a timed test: figures belong into reports.
 //
 //   node_partitions_benchmark
 
@@ -17,6 +17,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr int kAppends = 2000;
+constexpr std::uint32_t kEntriesAtStart = 8192;
 
 NodeOptions options() {
   NodeOptions options;
@@ -27,11 +28,11 @@ NodeOptions options() {
   return options;
 }
 
-void append(Alone& alone, std::uint64_t number) {
+void append(Alone& alone, std::uint64_t number, std::uint32_t group = 1) {
   std::vector<std::byte> block;
   log::append_record(block, {});
   AppendCall call;
-  call.group = GroupId(1);
+  call.group = GroupId(group);
   call.session = {1, 1};
   call.first = Sequence(number);
   call.count = 1;
@@ -63,6 +64,16 @@ void measure(std::uint32_t partitions) {
   const std::chrono::duration<double, std::micro> took = Clock::now() - begin;
   std::printf("{\"what\":\"append\",\"partitions\":%u,\"us_per_append\":%.1f}\n", partitions,
               took.count() / kAppends);
+
+  for (std::uint32_t i = 0; i < kEntriesAtStart; ++i) append(alone, ++number, 1 + i % partitions);
+  Alone again(alone.disk.image(), 2, options());
+  const auto started = Clock::now();
+  while (!again.until([&] { return again.node().ready(); })) {
+    if (!again.halted.empty()) std::abort();
+  }
+  const std::chrono::duration<double, std::micro> start = Clock::now() - started;
+  std::printf("{\"what\":\"start\",\"partitions\":%u,\"us_per_entry\":%.1f}\n", partitions,
+              start.count() / kEntriesAtStart);
 }
 
 }  // namespace

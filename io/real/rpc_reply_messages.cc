@@ -450,7 +450,7 @@ ReadReply read(schema::FeedResult::Reader from, const FrameMemory& memory) {
   if (!from.isEntries()) return refuse("unknown answer to a feed");
   const auto batch = from.getEntries();
   const auto entries = batch.getEntries();
-  if (entries.size() > wire::kFeedResultEntriesMax) return refuse("feed result has too many entries");
+  if (entries.size() > kFeedEntriesMax) return refuse("feed result has too many entries");
   FeedResult result;
   result.high_water = TxnId(batch.getHighWater());
   result.entries.reserve(entries.size());

@@ -338,7 +338,7 @@ FeedResult read_feed_result(FieldReader& in, std::uint8_t flags) {
     for (std::uint32_t i = 0; i < matches && !in.failed(); ++i) result.matches.push_back(read_match(in));
     return result;
   }
-  const std::uint32_t count = in.count(kFeedResultEntriesMax, kFeedEntryBytes);
+  const std::uint32_t count = in.count(kFeedEntriesMax, kFeedEntryBytes);
   result.entries.reserve(count);
   for (std::uint32_t i = 0; i < count && !in.failed(); ++i)
     result.entries.push_back(in.checked_blob(kEntryBytesMax));

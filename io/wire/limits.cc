@@ -221,7 +221,7 @@ Verdict check_matches(const FeedResult& result) {
 }
 
 Verdict check_reply(const FeedResult& result) {
-  if (result.entries.size() > kFeedResultEntriesMax) return refuse("feed result has too many entries");
+  if (result.entries.size() > kFeedEntriesMax) return refuse("feed result has too many entries");
   std::uint64_t bytes = 0;
   for (const Bytes& entry : result.entries) {
     if (entry.size() > kEntryBytesMax) return refuse("entry of a feed is larger than allowed");

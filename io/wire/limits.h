@@ -18,7 +18,6 @@ inline constexpr std::uint32_t kTextBytesMax = 4096;
 // A FeedResult holds at least one entry, whatever the credit; so it may exceed the credit by at most one
 // entry.
 inline constexpr std::uint32_t kFeedResultBytesMax = kFeedCallBytesMax + kEntryBytesMax;
-inline constexpr std::uint32_t kFeedResultEntriesMax = 65536;
 // Members of a joint configuration, and learners.
 inline constexpr std::uint32_t kPeerStatusesMax = 64;
 // An index or sequence beyond this cannot be genuine; below it, adding a count cannot wrap.
