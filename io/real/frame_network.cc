@@ -1,5 +1,6 @@
 #include "io/real/frame_network.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "io/ports/assert.h"
@@ -13,15 +14,20 @@ class FrameNetwork::Outgoing final : public capnp::OutgoingRpcMessage, public kj
  public:
   Outgoing(FrameNetwork& network, unsigned first_segment_words)
       : network_(network),
-        message_(first_segment_words == 0 ? capnp::SUGGESTED_FIRST_SEGMENT_WORDS : first_segment_words) {}
+        room_words_(first_segment_words == 0 ? capnp::SUGGESTED_FIRST_SEGMENT_WORDS : first_segment_words),
+        message_(room_words_) {}
 
   capnp::AnyPointer::Builder getBody() override { return message_.getRoot<capnp::AnyPointer>(); }
   void send() override { network_.send(*this); }
   std::size_t sizeInWords() override { return message_.sizeInWords(); }
   FrameStream::Segments segments() { return message_.getSegmentsForOutput(); }
+  std::size_t memory_bytes() {
+    return sizeof *this + std::max<std::size_t>(room_words_, sizeInWords()) * sizeof(capnp::word);
+  }
 
  private:
   FrameNetwork& network_;  // the RPC system sends nothing when it is gone, but may hold the message
+  const unsigned room_words_;
   capnp::MallocMessageBuilder message_;
 };
 
@@ -32,6 +38,8 @@ FrameNetwork::FrameNetwork(FrameStream& stream, Side side, capnp::ReaderOptions 
   let_go_ = kj::mv(end.fulfiller);
   disconnected_ = end.promise.fork();
 }
+
+FrameNetwork::~FrameNetwork() noexcept(false) = default;
 
 kj::Own<Line> FrameNetwork::lend() {
   ++lent_;
@@ -64,16 +72,23 @@ kj::Own<capnp::OutgoingRpcMessage> FrameNetwork::newOutgoingMessage(unsigned fir
 
 // Nobody hears of an error here: the stream ends its reading, too, and there the RPC system learns of it.
 void FrameNetwork::send(Outgoing& message) {
-  if (waiting_ == 0 && stream_.say(message.segments())) return;
-  const std::size_t bytes = message.sizeInWords() * sizeof(capnp::word);
-  ++waiting_;
-  waiting_bytes_ += bytes;
-  last_ = last_.then([this, &message] { return stream_.say_large(message.segments()); })
-              .attach(kj::addRef(message), kj::defer([this, bytes] {
-                        --waiting_;
-                        waiting_bytes_ -= bytes;
-                      }))
-              .eagerlyEvaluate(nullptr);
+  if (waiting_.empty() && stream_.say(message.segments())) return;
+  waiting_bytes_ += message.memory_bytes();
+  waiting_.push_back(kj::addRef(message));
+  if (waiting_.size() > 1) return;
+  writing_ = kj::evalLater([this] { return write_waiting(); }).eagerlyEvaluate([this](kj::Exception&&) {
+    waiting_.clear();
+    waiting_bytes_ = 0;
+  });
+}
+
+kj::Promise<void> FrameNetwork::write_waiting() {
+  return stream_.say_large(waiting_.front()->segments()).then([this]() -> kj::Promise<void> {
+    waiting_bytes_ -= waiting_.front()->memory_bytes();
+    waiting_.pop_front();
+    if (waiting_.empty()) return kj::READY_NOW;
+    return write_waiting();
+  });
 }
 
 kj::Promise<kj::Maybe<kj::Own<capnp::IncomingRpcMessage>>> FrameNetwork::receiveIncomingMessage() {
@@ -81,7 +96,7 @@ kj::Promise<kj::Maybe<kj::Own<capnp::IncomingRpcMessage>>> FrameNetwork::receive
 }
 
 kj::Promise<void> FrameNetwork::shutdown() {
-  return std::exchange(last_, kj::READY_NOW).then([this] { return stream_.end(); });
+  return std::exchange(writing_, kj::READY_NOW).then([this] { return stream_.end(); });
 }
 
 }  // namespace reel::real

@@ -5,6 +5,8 @@
 
 #include <capnp/rpc-twoparty.h>
 
+#include <deque>
+
 #include "io/real/transport.h"
 
 namespace reel::real {
@@ -13,10 +15,11 @@ class FrameNetwork final : public capnp::TwoPartyVatNetworkBase,
                            private capnp::TwoPartyVatNetworkBase::Connection {
  public:
   FrameNetwork(FrameStream& stream, capnp::rpc::twoparty::Side side, capnp::ReaderOptions limits);
+  ~FrameNetwork() noexcept(false);
 
   // Ready when the RPC system has let go of the connection.
   [[nodiscard]] kj::Promise<void> on_disconnect() { return disconnected_.addBranch(); }
-  // Of messages that wait for the socket.
+  // The memory of messages that wait for the socket.
   [[nodiscard]] std::size_t waiting_bytes() const { return waiting_bytes_; }
 
   kj::Maybe<kj::Own<capnp::TwoPartyVatNetworkBase::Connection>> connect(
@@ -28,6 +31,7 @@ class FrameNetwork final : public capnp::TwoPartyVatNetworkBase,
 
   kj::Own<capnp::TwoPartyVatNetworkBase::Connection> lend();
   void send(Outgoing& message);
+  kj::Promise<void> write_waiting();
 
   kj::Own<capnp::RpcFlowController> newStream() override;
   capnp::rpc::twoparty::VatId::Reader getPeerVatId() override;
@@ -41,9 +45,10 @@ class FrameNetwork final : public capnp::TwoPartyVatNetworkBase,
   capnp::MallocMessageBuilder peer_;
   bool accepted_ = false;
   std::uint32_t lent_ = 0;
-  std::size_t waiting_ = 0;  // messages
+  // Not a chain of promises: KJ destroys one by recursion, and there may be more of them than a stack holds.
+  std::deque<kj::Own<Outgoing>> waiting_;
   std::size_t waiting_bytes_ = 0;
-  kj::Promise<void> last_ = kj::READY_NOW;  // of those messages
+  kj::Promise<void> writing_ = kj::READY_NOW;  // until none waits
   kj::Own<kj::PromiseFulfiller<void>> let_go_;
   kj::ForkedPromise<void> disconnected_ = nullptr;
 };

@@ -126,9 +126,14 @@ class RpcRemote::Target final : private Outlet {
 
   const std::string& address() const { return address_; }
   const std::string& last_error() const { return last_error_; }
+  // Of the last attempt to log in.
+  bool has_failed() const { return failures_ > 0; }
+  bool was_refused() const { return refusal_.has_value(); }
 
   // The call is in calls_, with its body.
   void start(io::CallId call);
+  // Unless it is connected, or on its way there.
+  void connect();
   // Takes a connection that discover() made.
   void adopt(Login login);
   // Nobody waits any more for one of the appends that were sent together.
@@ -147,7 +152,8 @@ class RpcRemote::Target final : private Outlet {
 
   kj::Promise<void> attempt();
   kj::Promise<void> stay(Login login);
-  void lost(const std::string& why);
+  // `refused`: by somebody who would do so again.
+  void lost(const std::string& why, std::optional<ErrorCode> refused = {});
   void dispatch(io::CallId call);
   void collect(io::CallId call, io::Parcel body);
   void flush() override { send_collected(); }
@@ -193,6 +199,7 @@ class RpcRemote::Target final : private Outlet {
   NodeId node_;
   std::string address_;
   std::string last_error_;
+  std::optional<CallError> refusal_;
   std::uint32_t failures_ = 0;                   // attempts in a row
   bool busy_ = false;                            // connecting, connected, or pausing before the next attempt
   bool broken_ = false;                          // connected, and a call has found that the connection is not
@@ -250,6 +257,10 @@ kj::Promise<RpcRemote::Login> RpcRemote::log_in(const std::string& address) {
 void RpcRemote::Target::start(io::CallId call) {
   if (session_ != nullptr && !broken_) return dispatch(call);
   waiting_.push_back(call);
+  connect();
+}
+
+void RpcRemote::Target::connect() {
   if (std::exchange(busy_, true)) return;
   kj::Promise<void> pause = kj::READY_NOW;
   if (failures_ > 0) {
@@ -269,15 +280,20 @@ void RpcRemote::Target::adopt(Login login) {
 kj::Promise<void> RpcRemote::Target::attempt() {
   return remote_.log_in(address_).then(
       [this](Login&& login) -> kj::Promise<void> {
-        if (login.connection.get() == nullptr) {
-          lost(login.found.error);
-          return kj::READY_NOW;
+        const Found& found = login.found;
+        if (found.unauthorized || found.incompatible) {
+          lost(found.error, found.unauthorized ? ErrorCode::unauthorized : ErrorCode::no_common_version);
+        } else if (login.connection.get() == nullptr) {
+          lost(found.error);
+        } else if (found.cluster != remote_.cluster_.value_or(found.cluster)) {
+          lost("a node of another cluster answers at " + address_ + ": its log is not the one that was there",
+               ErrorCode::unauthorized);
+        } else if (found.node != node_) {
+          lost("node " + std::to_string(found.node.value) + " answers there");
+        } else {
+          return stay(std::move(login));
         }
-        if (login.found.node != node_) {
-          lost("node " + std::to_string(login.found.node.value) + " answers there");
-          return kj::READY_NOW;
-        }
-        return stay(std::move(login));
+        return kj::READY_NOW;
       },
       [this](kj::Exception&& exception) { lost(exception.getDescription().cStr()); });
 }
@@ -286,8 +302,10 @@ kj::Promise<void> RpcRemote::Target::stay(Login login) {
   transport_.note_activity();
   connection_ = kj::mv(login.connection);
   session_ = kj::mv(login.session);
+  if (!remote_.cluster_) remote_.cluster_ = login.found.cluster;
   failures_ = 0;
   last_error_.clear();
+  refusal_.reset();
   for (const io::CallId call : std::exchange(waiting_, {})) dispatch(call);
   auto broken = kj::newPromiseAndFulfiller<void>();
   breaker_ = kj::mv(broken.fulfiller);
@@ -301,11 +319,12 @@ kj::Promise<void> RpcRemote::Target::stay(Login login) {
       });
 }
 
-void RpcRemote::Target::lost(const std::string& why) {
+void RpcRemote::Target::lost(const std::string& why, std::optional<ErrorCode> refused) {
   transport_.note_activity();
   const bool was_connected = session_ != nullptr;
   if (!was_connected) ++failures_;
   last_error_ = why;
+  refusal_ = refused ? std::optional(error_of(*refused, 0, why)) : std::nullopt;
   partitions_.clear();
   admin_ = AdminObject();
   session_ = nullptr;
@@ -319,11 +338,15 @@ void RpcRemote::Target::lost(const std::string& why) {
     found->second.body = std::move(collected.body);
     remote_.outcomes_->start_again(*this, collected.call);
   }
+  // What the others say of the login, the caller may never find out: it may call none of them.
+  for (const auto& [node, other] : remote_.targets_) {
+    if (refused && !waiting_.empty() && node != node_) other->connect();
+  }
   for (const io::CallId call : std::exchange(waiting_, {})) {
     if (was_connected) {
       remote_.outcomes_->start_again(*this, call);
     } else {
-      remote_.fail(call);
+      remote_.fail(call, refusal_);
     }
   }
 }
@@ -723,8 +746,18 @@ void RpcRemote::finish(io::CallId id, io::Parcel reply) {
   host_->on_call_failed(id);
 }
 
-void RpcRemote::fail(io::CallId id) {
-  if (calls_.erase(id) != 0) outcomes_->add(id, {});
+void RpcRemote::fail(io::CallId id, const std::optional<CallError>& refusal) {
+  if (calls_.erase(id) == 0) return;
+  outcomes_->add(id, refusal && is_shut_out() ? wire::parcel(ClientReply(*refusal)) : io::Parcel());
+}
+
+bool RpcRemote::is_shut_out() const {
+  std::size_t refusing = 0;
+  for (const auto& [node, target] : targets_) {
+    if (!target->has_failed()) return false;
+    refusing += target->was_refused() ? 1 : 0;
+  }
+  return refusing > targets_.size() / 2;
 }
 
 std::string RpcRemote::last_error(NodeId node) const {

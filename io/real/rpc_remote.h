@@ -5,10 +5,14 @@
 // A call fails when its node cannot be reached or the connection ends: its outcome is then unknown. Calls to
 // a node that could not be reached lately wait for the next attempt, which is at most `backoff_max` away, so
 // a caller that retries at once does not spin.
+//
+// A node that does not know the token, speaks no version of ours, or is of another cluster than the first that was reached, is as
+// good as down: its operator may be amid a change. When most nodes are such, and none is reached, calls to them are answered so.
 #pragma once
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -78,12 +82,15 @@ class RpcRemote final : public io::Remote {
   Target& target(NodeId node, const std::string& address);
   // From inside the answer of this call.
   void finish(io::CallId call, io::Parcel reply);
-  void fail(io::CallId call);
+  // Without having been sent; `refusal`: of the login at its node.
+  void fail(io::CallId call, const std::optional<CallError>& refusal);
+  bool is_shut_out() const;
 
   Transport& transport_;
   Dialer& dialer_;
   RpcRemoteOptions options_;
   io::Host* host_ = nullptr;
+  std::optional<io::ClusterId> cluster_;
   std::map<NodeId, std::unique_ptr<Target>> targets_;
   std::unique_ptr<Outcomes> outcomes_;
   std::unordered_map<io::CallId, Call> calls_;

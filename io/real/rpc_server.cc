@@ -18,8 +18,11 @@ CallError error_of(ErrorCode code, const char* text) {
   return error;
 }
 
-CallError overloaded() {
-  CallError error = error_of(ErrorCode::overloaded, "too many calls are waiting here: try again later");
+// Of an answer with one object or a refusal. A caller may ask for thousands at once, and each would take 8 KiB.
+constexpr capnp::MessageSize kObjectSize{32, 1};
+
+CallError overloaded(const char* text = "too many calls are waiting here: try again later") {
+  CallError error = error_of(ErrorCode::overloaded, text);
   error.retry_after = io::milliseconds(20);
   return error;
 }
@@ -114,7 +117,8 @@ struct RpcServer::Inbound {
   bool known = false;
   bool client = false;  // known, and not as a peer
   bool closing = false;
-  Receipts receipts;  // of a peer's messages
+  std::shared_ptr<char> objects = std::make_shared<char>();  // each that it holds has a copy
+  Receipts receipts;                                         // of a peer's messages
   RpcConnection connection;
   kj::Promise<void> deadline = nullptr;  // until somebody logs in
   kj::Promise<void> ending = nullptr;
@@ -400,22 +404,26 @@ class RpcServer::Session final : public schema::Session::Server {
 
  protected:
   kj::Promise<void> partition(PartitionContext context) override {
+    auto results = context.getResults(kObjectSize);
     if (!io::includes(rights_, io::Rights::read | io::Rights::append)) {
-      write(context.getResults().initError(), error_of(ErrorCode::unauthorized, "this token may not append"));
+      write(results.initError(), error_of(ErrorCode::unauthorized, "this token may not append"));
       return kj::READY_NOW;
     }
     const std::uint32_t partition = context.getParams().getPartition();
-    context.getResults().setPartition(kj::heap<ReadAndAppend>(back_, inbound_, rights_, partition));
+    results.setPartition(
+        back_->get().counted(inbound_, kj::heap<ReadAndAppend>(back_, inbound_, rights_, partition)));
     return kj::READY_NOW;
   }
 
   kj::Promise<void> reader(ReaderContext context) override {
+    auto results = context.getResults(kObjectSize);
     if (!io::includes(rights_, io::Rights::read)) {
-      write(context.getResults().initError(), error_of(ErrorCode::unauthorized, "this token may not read"));
+      write(results.initError(), error_of(ErrorCode::unauthorized, "this token may not read"));
       return kj::READY_NOW;
     }
     const std::uint32_t partition = context.getParams().getPartition();
-    context.getResults().setReader(kj::heap<ReadOnly>(back_, inbound_, io::Rights::read, partition));
+    results.setReader(
+        back_->get().counted(inbound_, kj::heap<ReadOnly>(back_, inbound_, io::Rights::read, partition)));
     return kj::READY_NOW;
   }
 
@@ -457,7 +465,7 @@ class RpcServer::Session final : public schema::Session::Server {
             error_of(ErrorCode::unauthorized, "this token is not an operator's"));
       return kj::READY_NOW;
     }
-    context.getResults().setAdmin(kj::heap<Admin>(back_, inbound_, rights_));
+    context.getResults().setAdmin(back_->get().counted(inbound_, kj::heap<Admin>(back_, inbound_, rights_)));
     return kj::READY_NOW;
   }
 
@@ -585,7 +593,7 @@ class RpcServer::Door final : public schema::Door::Server {
       write(results.initError(), rights.error());
       return kj::READY_NOW;
     }
-    results.setSession(kj::heap<Session>(back_, inbound_, *rights));
+    results.setSession(server.counted(inbound_, kj::heap<Session>(back_, inbound_, *rights)));
     server.describe(results.initNode(), *version);
     write(results.getNode(), server.options_.members);
     return kj::READY_NOW;
@@ -638,11 +646,16 @@ kj::Promise<void> RpcServer::accept_next(kj::ConnectionReceiver& receiver) {
         transport_.note_activity();
         limit_silence(*stream);
         accept(kj::mv(stream));
-        return accept_next(receiver);
+        // While others wait to be accepted this would go on at once, and the loop would hear of nothing else.
+        constexpr std::uint64_t kAcceptBytes = 32u << 10;  // a caller's message that takes as long
+        transport_.count_taken(kAcceptBytes);
+        if (!transport_.turn_is_full()) return accept_next(receiver);
+        return transport_.next_turn().then([this, &receiver] { return accept_next(receiver); });
       },
       [this, &receiver](kj::Exception&& exception) {
         // Out of descriptors, or a caller that left before it was accepted: the port must not stay deaf.
-        transport_.notice(std::string("could not accept a connection: ") + exception.getDescription().cStr());
+        transport_.notice_sparingly(std::string("could not accept a connection: ") +
+                                    exception.getDescription().cStr());
         return transport_.timer().afterDelay(100 * kj::MILLISECONDS).then([this, &receiver] {
           return accept_next(receiver);
         });
@@ -661,6 +674,8 @@ void RpcServer::accept(kj::Own<kj::AsyncIoStream> stream) {
   strangers_.insert(id);
   auto inbound = kj::heap<Inbound>(transport_, kj::mv(stream), kj::heap<Door>(back_, id));
   inbound->id = id;
+  inbound->connection.stream().take_turns(true);
+  inbound->connection.stream().watch([this, &caller = *inbound] { watch(caller); });
   inbound->deadline = transport_.timer()
                           .afterDelay(options_.login_deadline.ns * kj::NANOSECONDS)
                           .then([this, id] {
@@ -674,23 +689,52 @@ void RpcServer::accept(kj::Own<kj::AsyncIoStream> stream) {
   inbound_.emplace(id, kj::mv(inbound));
 }
 
+// What the RPC system keeps for a caller by itself, also where no call reaches the host.
+void RpcServer::watch(Inbound& caller) {
+  if (caller.connection.unread_bytes() > options_.unread_bytes_max) {
+    close(caller.id, "it does not read its answers");
+  } else if (caller.connection.stream().open_calls() >
+             std::uint64_t{options_.calls_max} + options_.held_max) {
+    close(caller.id, "it does not let go of its answers");
+  } else if (caller.objects.use_count() > options_.held_max) {
+    close(caller.id, "it asks for object after object, and lets go of none");
+  }
+}
+
+template <class Object>
+kj::Own<Object> RpcServer::counted(std::uint64_t inbound, kj::Own<Object> object) {
+  const Inbound* caller = find(inbound);
+  return caller == nullptr ? kj::mv(object) : object.attach(std::shared_ptr(caller->objects));
+}
+
 RpcServer::Inbound* RpcServer::find(std::uint64_t inbound) {
   const auto found = inbound_.find(inbound);
   return found == inbound_.end() || found->second->closing ? nullptr : found->second.get();
+}
+
+std::uint64_t RpcServer::unread_bytes(Inbound& inbound) {
+  // At the end of a turn what was filled is on its way, and counted there.
+  if (std::exchange(inbound.filled_in, transport_.turns()) != transport_.turns()) {
+    inbound.filled_bytes = 0;
+    inbound.unread_before = inbound.connection.unread_bytes();
+  }
+  return std::max<std::uint64_t>(inbound.connection.unread_bytes(),
+                                 inbound.unread_before + inbound.filled_bytes);
+}
+
+// A reader of hundreds of partitions may be due more at once than it may leave unread, however fast it reads.
+bool RpcServer::is_too_much(std::uint64_t id, const ClientReply& reply) {
+  Inbound* inbound = find(id);
+  const auto* feed = std::get_if<FeedResult>(&reply);
+  return inbound != nullptr && feed != nullptr && (!feed->entries.empty() || !feed->matches.empty()) &&
+         unread_bytes(*inbound) > options_.unread_bytes_max / 4;
 }
 
 // A caller, with so many bytes more for it. One that does not read what it is told loses its connection.
 RpcServer::Inbound* RpcServer::find_reading(std::uint64_t id, std::uint64_t more) {
   Inbound* inbound = find(id);
   if (inbound == nullptr) return nullptr;
-  // At the end of a turn what was filled is on its way, and counted there.
-  if (std::exchange(inbound->filled_in, transport_.turns()) != transport_.turns()) {
-    inbound->filled_bytes = 0;
-    inbound->unread_before = inbound->connection.unread_bytes();
-  }
-  const std::uint64_t unread = std::max<std::uint64_t>(inbound->connection.unread_bytes(),
-                                                       inbound->unread_before + inbound->filled_bytes);
-  if (unread > options_.unread_bytes_max) {
+  if (unread_bytes(*inbound) > options_.unread_bytes_max) {
     close(id, "it does not read its answers");
     return nullptr;
   }
@@ -705,7 +749,7 @@ void RpcServer::close(std::uint64_t id, const char* why) {
   inbound->closing = true;
   strangers_.erase(id);
   if (inbound->client) --clients_;
-  if (why != nullptr) transport_.notice(std::string("closed a connection: ") + why);
+  if (why != nullptr) transport_.notice_sparingly(std::string("closed a connection: ") + why);
   // Often called from inside the connection's own callbacks: it dies in an event of its own.
   tasks_.add(kj::evalLater([this, id] {
     std::erase_if(links_, [id](const auto& link) { return link.second == id; });
@@ -847,6 +891,8 @@ void RpcServer::reply(io::CallId id, io::Parcel body) {
   Waiting waiting = std::move(found->second);
   waiting_.erase(found);
   waiting_bytes_ -= waiting.bytes;
+  if (is_too_much(waiting.inbound, body.get<ClientReply>()))
+    body = wire::parcel(ClientReply(overloaded("earlier answers are not read yet: try again later")));
   const ClientReply& reply = body.get<ClientReply>();
   Inbound* inbound = find_reading(waiting.inbound, size_hint(reply).wordCount * sizeof(capnp::word));
   if (waiting.done.get() == nullptr) return waiting.answer(reply);

@@ -7,8 +7,8 @@
 // nothing else.
 //
 // Bounds: connections, connections that have not logged in, time until login, bytes before login
-// (transport.h), calls without an answer and their bytes, answers that a caller does not read. What breaks a
-// rule loses its connection, with one notice; exceptions end here.
+// (transport.h), calls without an answer and their bytes, answers that a caller does not read, objects and answers
+// that it holds. What breaks a rule loses its connection, with one notice while those are few; exceptions end here.
 #pragma once
 
 #include <capnp/capability.h>
@@ -45,9 +45,12 @@ struct RpcServerOptions {
   std::uint32_t connections_max = 4096;  // of clients that are logged in; beyond: their login is refused
   std::uint32_t strangers_max = 256;  // connections that have not logged in; beyond: the oldest one is closed
   io::Duration login_deadline = io::seconds(5);
-  std::uint32_t calls_max = 65536;             // without an answer; beyond: Overloaded
-  std::uint64_t call_bytes_max = 256u << 20;   // of their blocks
-  std::uint64_t unread_bytes_max = 64u << 20;  // answers queued for one connection; beyond it is closed
+  std::uint32_t calls_max = 65536;            // without an answer; beyond: Overloaded
+  std::uint64_t call_bytes_max = 256u << 20;  // of their blocks
+  // Answers queued for one connection; beyond it is closed, and beyond a quarter its feeds are refused.
+  std::uint64_t unread_bytes_max = 64u << 20;
+  // Objects that one connection holds; and answers that it has not finished with, beside calls_max. Beyond it is closed.
+  std::uint32_t held_max = 8 * kGroupsMax;
   // Of a client; kStrangerBytesMax to kFrameBytesMax. A message that announces more loses its connection.
   std::uint64_t frame_bytes_max = 4u << 20;
   wire::Versions versions = wire::kVersions;
@@ -102,7 +105,12 @@ class RpcServer final : public io::Service, private kj::TaskSet::ErrorHandler {
     kj::Own<kj::PromiseFulfiller<void>> done;
   };
 
+  void watch(Inbound& caller);
+  template <class Object>
+  kj::Own<Object> counted(std::uint64_t inbound, kj::Own<Object> object);
   Inbound* find(std::uint64_t inbound);
+  std::uint64_t unread_bytes(Inbound& inbound);
+  bool is_too_much(std::uint64_t inbound, const ClientReply& reply);
   Inbound* find_reading(std::uint64_t inbound, std::uint64_t more);
   void close(std::uint64_t inbound, const char* why);
   // The version of the protocol that counts on this connection. Refused: there is none.

@@ -1,6 +1,8 @@
 // The RPC adapters over real loopback sockets.
 #include <capnp/message.h>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
 
 #include <cstring>
 #include <functional>
@@ -74,7 +76,8 @@ TEST_F(Rpc, WrongTokensAreRefused) {
   serve(server_options(NodeId(1)));
   RpcRemote& calls = remote("guess");
   calls.call(NodeId(1), io::CallId(1), wire::parcel(ClientCall(StatusCall{})));
-  ASSERT_TRUE(until([&] { return client.failed.size() == 1; }));
+  ASSERT_TRUE(until([&] { return client.replies.size() == 1; }));
+  EXPECT_EQ(std::get<CallError>(client.replies[0].reply).code, ErrorCode::unauthorized);
   EXPECT_NE(calls.last_error(NodeId(1)).find("login refused"), std::string::npos)
       << calls.last_error(NodeId(1));
   EXPECT_TRUE(host.calls.empty());
@@ -82,7 +85,8 @@ TEST_F(Rpc, WrongTokensAreRefused) {
   // The peers' token is no client's.
   RpcRemote& peer = remote("peers");
   peer.call(NodeId(1), io::CallId(2), wire::parcel(ClientCall(StatusCall{})));
-  ASSERT_TRUE(until([&] { return client.failed.size() == 2; }));
+  ASSERT_TRUE(until([&] { return client.replies.size() == 2; }));
+  EXPECT_EQ(std::get<CallError>(client.replies[1].reply).code, ErrorCode::unauthorized);
   EXPECT_TRUE(host.calls.empty());
 }
 
@@ -342,6 +346,75 @@ TEST_F(Rpc, DiscoveryTellsWhoAnswers) {
   options.token = "guess";
   RpcRemote guess(transport, dialer, options);
   EXPECT_TRUE(guess.discover({address()}).wait(loop.wait_scope())[0].unauthorized);
+}
+
+// Asks node 1 until a call has ended in a way that `done` likes.
+void ask_until(Loop& loop, RpcRemote& calls, std::uint64_t& last, const std::function<bool()>& done) {
+  const auto ask = [&] {
+    if (done()) return true;
+    if (calls.calls_waiting() == 0)
+      calls.call(NodeId(1), io::CallId(++last), wire::parcel(ClientCall(StatusCall{})));
+    return false;
+  };
+  ASSERT_TRUE(loop.run_until(ask, io::seconds(10)));
+}
+
+TEST_F(Rpc, AClientThatIsShutOutIsToldSo) {
+  // It would take the cluster for down, for ever; or go on in another cluster's log as if it were its own.
+  RpcServerOptions without_token = server_options(NodeId(1));
+  without_token.tokens = {{"another", io::Rights::read}};
+  RpcServerOptions another_cluster = server_options(NodeId(1));
+  another_cluster.cluster = io::ClusterId(78);
+  for (const RpcServerOptions& changed : {without_token, another_cluster}) {
+    serve(server_options(NodeId(1)));
+    RpcRemote& calls = remote("writer");
+    calls.set_address(NodeId(2), address());  // which it never calls
+    std::uint64_t last = 0;
+    const auto ask = [&] {
+      client.replies.clear();
+      ask_until(loop, calls, last, [&] { return !client.replies.empty(); });
+      return client.replies.at(0).reply;
+    };
+    ASSERT_TRUE(std::holds_alternative<StatusResult>(ask()));
+    serve(changed, port_);
+    const ClientReply refusal = ask();
+    ASSERT_TRUE(std::holds_alternative<CallError>(refusal));
+    EXPECT_EQ(std::get<CallError>(refusal).code, ErrorCode::unauthorized);
+  }
+}
+
+TEST_F(Rpc, OneNodeOfThreeThatRefusesTheTokenIsButDown) {
+  // Tokens are changed node by node, and a client that is told `unauthorized` gives up for good.
+  serve(server_options(NodeId(1)));
+  RpcRemote& calls = remote("guess");
+  std::uint64_t last = 0;
+  for (const std::uint64_t node : {2u, 3u}) {
+    calls.set_address(NodeId(node), "127.0.0.1:1");
+    calls.call(NodeId(node), io::CallId(++last), wire::parcel(ClientCall(StatusCall{})));
+  }
+  ask_until(loop, calls, last, [&] { return client.failed.size() + client.replies.size() >= 5; });
+  EXPECT_TRUE(client.replies.empty());
+}
+
+TEST_F(Rpc, AReaderOfManyPartitionsKeepsItsConnection) {
+  // All its feeds are answered at once, with more than it may leave unread: it would lose them all, again and again.
+  RpcServerOptions options = server_options(NodeId(1));
+  options.unread_bytes_max = 1u << 20;
+  serve(options);
+  host.service = nullptr;
+  RpcRemote& calls = remote("reader");
+  constexpr std::size_t kFeeds = 64;
+  FeedCall feed;
+  feed.group = GroupId(1);
+  feed.bytes_max = 64u << 10;
+  for (std::size_t i = 1; i <= kFeeds; ++i)
+    calls.call(NodeId(1), io::CallId(i), wire::parcel(ClientCall(feed)));
+  ASSERT_TRUE(until([&] { return host.calls.size() == kFeeds; }));
+  for (const auto& called : host.calls) server->reply(called.call, wire::parcel(answer_to(called.body)));
+  ASSERT_TRUE(until([&] { return client.replies.size() + client.failed.size() == kFeeds; }));
+  ASSERT_TRUE(client.failed.empty());
+  EXPECT_TRUE(std::holds_alternative<FeedResult>(client.replies.front().reply));
+  EXPECT_EQ(std::get<CallError>(client.replies.back().reply).code, ErrorCode::overloaded);
 }
 
 TEST_F(Rpc, CallsToNobodyFail) {
@@ -706,6 +779,43 @@ TEST_F(Rpc, OneLinePerOutage) {
   ASSERT_TRUE(until([&] { return notices.size() == 2; }));
 }
 
+// Whose first name server is dead.
+class SlowNames final : public kj::Network {
+ public:
+  SlowNames(kj::Network& inner, kj::Timer& timer) : inner_(inner), timer_(timer) {}
+  kj::Promise<kj::Own<kj::NetworkAddress>> parseAddress(kj::StringPtr address, unsigned port) override {
+    return timer_.afterDelay(500 * kj::MILLISECONDS).then([this, address = kj::str(address), port] {
+      return inner_.parseAddress(address, port);
+    });
+  }
+  kj::Own<kj::NetworkAddress> getSockaddr(const void*, unsigned) override { KJ_UNREACHABLE; }
+  kj::Own<kj::Network> restrictPeers(kj::ArrayPtr<const kj::StringPtr>,
+                                     kj::ArrayPtr<const kj::StringPtr>) override {
+    KJ_UNREACHABLE;
+  }
+
+ private:
+  kj::Network& inner_;
+  kj::Timer& timer_;
+};
+
+TEST_F(Rpc, APeerIsReachedThoughItsNameTakesLongerThanAnAttempt) {
+  // Each attempt would begin the lookup anew, and give it up.
+  serve(server_options(NodeId(1)));
+  SlowNames names(loop.io().provider->getNetwork(), transport.timer());
+  SocketDialer slow(names);
+  RpcNetworkOptions options;
+  options.self = NodeId(2);
+  options.cluster = kCluster;
+  options.token = "peers";
+  options.connect_timeout = io::milliseconds(200);
+  options.backoff_max = io::milliseconds(50);
+  RpcNetwork peers(transport, slow, options);
+  peers.attach(&sender);
+  peers.set_peer(NodeId(1), address());
+  EXPECT_TRUE(until([&] { return !sender.ups.empty(); }));
+}
+
 TEST_F(Rpc, StrangePeersAreRefused) {
   // A node of another cluster, with another's id, or without the token must not get a word into consensus.
   serve(server_options(NodeId(1)));
@@ -797,6 +907,38 @@ TEST_F(Rpc, PeersThatBreakARuleLoseTheirConnection) {
   EXPECT_TRUE(host.received.empty());
 }
 
+// Connected, without the loop having run.
+kj::AutoCloseFd plain_socket(unsigned port) {
+  kj::AutoCloseFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  sockaddr_in to{};
+  to.sin_family = AF_INET;
+  to.sin_port = htons(static_cast<std::uint16_t>(port));
+  to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  REEL_CHECK(::connect(socket, reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0);
+  return socket;
+}
+
+// A stream that at some time begins no more reads.
+class Deafened final : public kj::AsyncIoStream {
+ public:
+  explicit Deafened(kj::Own<kj::AsyncIoStream> inner) : inner_(kj::mv(inner)) {}
+  void deafen() { deaf_ = true; }
+  kj::Promise<std::size_t> tryRead(void* to, std::size_t least, std::size_t most) override {
+    if (deaf_) return kj::NEVER_DONE;
+    return inner_->tryRead(to, least, most);
+  }
+  kj::Promise<void> write(const void* from, std::size_t size) override { return inner_->write(from, size); }
+  kj::Promise<void> write(kj::ArrayPtr<const kj::ArrayPtr<const kj::byte>> pieces) override {
+    return inner_->write(pieces);
+  }
+  kj::Promise<void> whenWriteDisconnected() override { return inner_->whenWriteDisconnected(); }
+  void shutdownWrite() override { inner_->shutdownWrite(); }
+
+ private:
+  kj::Own<kj::AsyncIoStream> inner_;
+  bool deaf_ = false;
+};
+
 // What a stranger sends, and whether the server hangs up on it.
 class Hostile : public Rpc {
  protected:
@@ -860,6 +1002,80 @@ TEST_F(Hostile, NoiseIsHungUpOn) {
   RpcRemote& calls = remote("writer");
   calls.call(NodeId(1), io::CallId(1), wire::parcel(ClientCall(StatusCall{})));
   EXPECT_TRUE(until([&] { return client.replies.size() == 1; }));
+}
+
+TEST_F(Hostile, StrangersDoNotFillTheLog) {
+  // A line for each of them fills a disk, or a pipe, and then the node stands still.
+  serve(server_options(NodeId(1)));
+  for (int i = 0; i < 50; ++i) ASSERT_TRUE(hangs_up_on(words({0xffffffffu, 1})));
+  EXPECT_EQ(transport.counters().frames_refused, 50u);
+  EXPECT_EQ(notices.size(), Transport::kNoticesMax);
+}
+
+TEST_F(Hostile, ACrowdOfStrangersDoesNotMakeOneTurn) {
+  // As long as somebody waits to be accepted no timer would ring, and no heartbeat be sent.
+  serve(server_options(NodeId(1)));
+  std::vector<kj::AutoCloseFd> crowd;
+  for (int i = 0; i < 120; ++i) crowd.push_back(plain_socket(port_));
+  std::uint64_t before = 0;
+  std::uint64_t most = 0;  // between two rings
+  const std::function<kj::Promise<void>()> ring = [&]() -> kj::Promise<void> {
+    most =
+        std::max(most, transport.counters().accepted - std::exchange(before, transport.counters().accepted));
+    if (before == crowd.size()) return kj::READY_NOW;
+    return transport.timer().afterDelay(0 * kj::NANOSECONDS).then([&] { return ring(); });
+  };
+  ring().wait(loop.wait_scope());
+  EXPECT_LT(most, crowd.size());
+}
+
+TEST_F(Hostile, AClientThatReadsNothingLosesItsConnection) {
+  // Its answers would pile up without end where the host never hears of its calls; and when they go, they could take the stack along.
+  RpcServerOptions options = server_options(NodeId(1));
+  options.calls_max = options.held_max = 1u << 20;
+  serve(options);
+  auto deaf = kj::heap<Deafened>(stranger());
+  Deafened& stream = *deaf;
+  raw = kj::heap<RpcConnection>(transport, kj::mv(deaf));
+  auto login = raw->bootstrap().castAs<schema::Reel>().loginRequest();
+  login.setToken("reader");
+  write(login, wire::kVersions);
+  auto session = login.send().wait(loop.wait_scope()).getSession();
+  stream.deafen();
+  for (int round = 0; round < 2000 && notices.empty(); ++round) {
+    for (int i = 0; i < 500; ++i) {
+      const auto given_up = session.adminRequest().send();
+    }
+    static_cast<void>(loop.run_until([] { return false; }, io::milliseconds(1)));
+  }
+  ASSERT_EQ(notices, std::vector<std::string>{"closed a connection: it does not read its answers"});
+  EXPECT_TRUE(until([&] { return server->connections() == 0; }));
+}
+
+TEST_F(Hostile, AClientThatLetsGoOfNothingLosesItsConnection) {
+  // Each object, and each answer that is kept, takes a node's memory.
+  RpcServerOptions options = server_options(NodeId(1));
+  options.calls_max = options.held_max = 100;
+  serve(options);
+  const auto survives = [&](const auto& keep) {
+    notices.clear();
+    auto session = raw_session("reader");
+    std::vector<decltype(keep(session))> kept;
+    static_cast<void>(kj::runCatchingExceptions([&] {
+      while (kept.size() < 300) kept.push_back(keep(session));
+    }));
+    return notices.empty();
+  };
+  const auto reader = [&](auto& session) {
+    return session.readerRequest().send().wait(loop.wait_scope()).getReader();
+  };
+  EXPECT_TRUE(survives([&](auto& session) {
+    reader(session);
+    return 0;
+  }));
+  EXPECT_FALSE(survives(reader));
+  EXPECT_FALSE(
+      survives([&](auto& session) { return session.adminRequest().send().wait(loop.wait_scope()); }));
 }
 
 TEST_F(Hostile, SilentStrangersAreHungUpOn) {

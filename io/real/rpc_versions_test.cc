@@ -65,7 +65,8 @@ TEST_F(Rpc, WithoutACommonVersionBothSidesHearWhy) {
   const std::string why = "the node speaks versions 3 to 4 of the protocol, and its caller versions 1 to 2";
   RpcRemote& calls = remote("writer");
   calls.call(NodeId(1), io::CallId(1), wire::parcel(ClientCall(StatusCall{})));
-  ASSERT_TRUE(until([&] { return client.failed.size() == 1; }));
+  ASSERT_TRUE(until([&] { return client.replies.size() == 1; }));
+  EXPECT_EQ(std::get<CallError>(client.replies[0].reply).code, ErrorCode::no_common_version);
   EXPECT_NE(calls.last_error(NodeId(1)).find(why), std::string::npos) << calls.last_error(NodeId(1));
   const auto found = calls.discover({address()}).wait(loop.wait_scope());
   EXPECT_TRUE(found.front().incompatible);

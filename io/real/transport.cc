@@ -69,11 +69,27 @@ void limit_silence(kj::AsyncIoStream& stream) {
   (void)ignored;
 }
 
+struct SocketDialer::Lookup {
+  kj::Own<kj::NetworkAddress> found;
+  kj::Maybe<kj::Exception> error;
+  kj::ForkedPromise<void> ended = nullptr;
+};
+
 kj::Promise<kj::Own<kj::AsyncIoStream>> SocketDialer::dial(const std::string& address) {
-  return network_.parseAddress(kj::StringPtr(address.c_str()))
-      .then([](kj::Own<kj::NetworkAddress>&& parsed) {
-        auto connecting = parsed->connect();
-        return connecting.attach(kj::mv(parsed));
+  std::shared_ptr<Lookup>& lookup = lookups_[address];
+  if (lookup == nullptr) {
+    lookup = std::make_shared<Lookup>();
+    lookup->ended =
+        kj::evalNow([&] { return network_.parseAddress(kj::StringPtr(address.c_str())); })
+            .then([&own = *lookup](kj::Own<kj::NetworkAddress>&& found) { own.found = kj::mv(found); },
+                  [&own = *lookup](kj::Exception&& error) { own.error = kj::mv(error); })
+            .fork();
+  }
+  return lookup->ended.addBranch()
+      .then([this, address, lookup]() -> kj::Promise<kj::Own<kj::AsyncIoStream>> {
+        lookups_.erase(address);
+        KJ_IF_MAYBE (error, lookup->error) return kj::cp(*error);
+        return lookup->found->connect().attach(std::shared_ptr(lookup));
       })
       .then([](kj::Own<kj::AsyncIoStream>&& stream) {
         limit_silence(*stream);
@@ -100,6 +116,17 @@ void Transport::forget(Outlet& outlet) {
   for (Outlets* outlets : {&speakers_, &streams_, &flushing_}) {
     std::replace(outlets->begin(), outlets->end(), &outlet, static_cast<Outlet*>(nullptr));
   }
+}
+
+void Transport::notice_sparingly(std::string line) {
+  if (timer().now() >= notices_until_) {
+    if (notices_ > kNoticesMax)
+      line += " (" + std::to_string(notices_ - kNoticesMax) + " such lines were left out)";
+    notices_ = 0;
+    notices_until_ = timer().now() + kNoticesSpan;
+  }
+  if (++notices_ == kNoticesMax) line += " (more of such lines within this minute are left out)";
+  if (notices_ <= kNoticesMax) notice(line);
 }
 
 void Transport::count_taken(std::uint64_t bytes) {
@@ -207,16 +234,6 @@ io::Bytes FrameMemory::share(kj::ArrayPtr<const kj::byte> content) const {
   return io::Bytes::copy_of(span);
 }
 
-// A call may ask for its results to be kept for another call: nobody of ours does, and nothing bounds them.
-bool keeps_answers(capnp::MessageReader& message) {
-  bool keeps = false;
-  const auto unreadable = kj::runCatchingExceptions([&] {
-    const auto root = message.getRoot<capnp::rpc::Message>();
-    keeps = root.isCall() && !root.getCall().getSendResultsTo().isCaller();
-  });
-  return unreadable == nullptr && keeps;  // what is no message at all is the RPC system's to refuse
-}
-
 // ---- FrameStream, reading
 
 FrameStream::FrameStream(Transport& transport, kj::Own<kj::AsyncIoStream> inner, bool trusted)
@@ -314,11 +331,8 @@ FrameStream::Read FrameStream::read_rest(std::uint64_t bytes, capnp::ReaderOptio
   taken_ += bytes;
   const auto finish = [this, memory, words, options]() -> Read {
     auto frame = kj::heap<LiveFrame>(memory_, memory, words, options);
-    if (takes_turns_) {
-      constexpr std::uint64_t kCallBytes = 1024;  // what a small one costs beside its bytes
-      transport_.count_taken(words * sizeof(capnp::word) + kCallBytes);
-      if (keeps_answers(*frame)) return refuse("its answers were to stay here");
-    }
+    if (takes_turns_ && !take_of_caller(*frame, words * sizeof(capnp::word)))
+      return refuse("its answers were to stay here");
     return Message(kj::Own<capnp::IncomingRpcMessage>(kj::mv(frame)));
   };
   if (have == bytes) return finish();
@@ -332,9 +346,25 @@ FrameStream::Read FrameStream::read_rest(std::uint64_t bytes, capnp::ReaderOptio
       });
 }
 
+// False: a call asks for its results to be kept for another call. Nobody of ours does, and nothing bounds them.
+bool FrameStream::take_of_caller(capnp::MessageReader& message, std::uint64_t bytes) {
+  constexpr std::uint64_t kCallBytes = 1024;  // what a small one costs beside its bytes
+  transport_.count_taken(bytes + kCallBytes);
+  bool keeps = false;
+  // What is no message at all is the RPC system's to refuse.
+  [[maybe_unused]] const auto unreadable = kj::runCatchingExceptions([&] {
+    const auto root = message.getRoot<capnp::rpc::Message>();
+    if (root.isCall() || root.isBootstrap()) ++open_calls_;
+    if (root.isFinish() && open_calls_ > 0) --open_calls_;
+    keeps = root.isCall() && !root.getCall().getSendResultsTo().isCaller();
+  });
+  if (watcher_) watcher_();
+  return !keeps;
+}
+
 FrameStream::Read FrameStream::refuse(const char* why) {
   ++transport_.counters().frames_refused;
-  transport_.notice(std::string("closed a connection: its message was refused, ") + why);
+  transport_.notice_sparingly(std::string("closed a connection: its message was refused, ") + why);
   return KJ_EXCEPTION(FAILED, "message refused", why);
 }
 

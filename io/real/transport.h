@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -71,14 +72,18 @@ class Dialer {
   virtual kj::Promise<kj::Own<kj::AsyncIoStream>> dial(const std::string& address) = 0;
 };
 
-// TCP, "host:port". The other end counts as gone when it acknowledges nothing for kSilenceMax.
+// TCP, "host:port". The other end counts as gone when it acknowledges nothing for kSilenceMax. The lookup of a name goes on when
+// its attempt is given up, and serves the next one: behind a dead name server it takes longer than any of them.
 class SocketDialer final : public Dialer {
  public:
   explicit SocketDialer(kj::Network& network) : network_(network) {}
   kj::Promise<kj::Own<kj::AsyncIoStream>> dial(const std::string& address) override;
 
  private:
+  struct Lookup;
+
   kj::Network& network_;
+  std::map<std::string, std::shared_ptr<Lookup>> lookups_;  // whose result nobody has taken
 };
 inline constexpr io::Duration kSilenceMax = io::seconds(5);
 // Sets that limit on a socket; a stream that is none is left alone.
@@ -153,6 +158,10 @@ class Transport final : private Flusher {
   void notice(const std::string& line) {
     if (notice_) notice_(line);
   }
+  // One that others can cause as often as they like: at most kNoticesMax in kNoticesSpan; the next says how many were left out.
+  void notice_sparingly(std::string line);
+  static constexpr std::uint32_t kNoticesMax = 10;
+  static constexpr kj::Duration kNoticesSpan = 60 * kj::SECONDS;
   TransportCounters& counters() { return counters_; }
   // Rises when what was said so far goes to its streams.
   std::uint64_t turns() const { return turns_; }
@@ -173,6 +182,8 @@ class Transport final : private Flusher {
 
   Reactor& reactor_;
   Notice notice_;
+  kj::TimePoint notices_until_ = kj::origin<kj::TimePoint>();
+  std::uint64_t notices_ = 0;  // in the span that ends then, told or not
   TransportCounters counters_;
   Outlets speakers_;  // marked
   Outlets streams_;   // likewise
@@ -210,6 +221,10 @@ class FrameStream final : private Outlet {
 
   // Its messages count as a caller's: see kTurnBytesMax.
   void take_turns(bool takes) { takes_turns_ = takes; }
+  // Called at each of them, before the RPC system sees it.
+  void watch(std::function<void()> watcher) { watcher_ = std::move(watcher); }
+  // Of a caller: those that it has not finished with. The RPC system keeps each, answered or not.
+  std::uint64_t open_calls() const { return open_calls_; }
   // From now on the other end may send messages of so many bytes (at most kFrameBytesMax), and as many as it likes.
   void authenticate(std::uint64_t frame_bytes_max = kFrameBytesMax);
   const std::shared_ptr<FrameMemory>& memory() const { return memory_; }
@@ -236,6 +251,7 @@ class FrameStream final : private Outlet {
   Read next(capnp::ReaderOptions options);
   Read fill(std::size_t wanted, capnp::ReaderOptions options);
   Read read_rest(std::uint64_t bytes, capnp::ReaderOptions options);
+  bool take_of_caller(capnp::MessageReader& message, std::uint64_t bytes);
   Read refuse(const char* why);
   void received(std::size_t bytes);
   std::size_t buffered() const { return end_ - begin_; }
@@ -253,6 +269,8 @@ class FrameStream final : private Outlet {
   std::shared_ptr<FrameMemory> memory_;
   bool trusted_;
   bool takes_turns_ = false;
+  std::function<void()> watcher_;
+  std::uint64_t open_calls_ = 0;
   std::uint64_t frame_bytes_max_ = kFrameBytesMax;
 
   // Received and not yet cut: in_[begin_, end_).

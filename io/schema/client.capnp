@@ -7,7 +7,8 @@
 #
 # Limits, checked before memory is taken. Until login() has answered, a connection may send 64 KiB in all, and
 # has a few seconds for it; afterwards a single RPC message may have 16 MiB. Beyond that the connection is
-# closed. The limits of each call are at the call; beyond them the answer is a CallError.
+# closed; also when it does not read its answers, or keeps objects or answers by the hundred thousand.
+# The limits of each call are at the call; beyond them the answer is a CallError.
 #
 # Outcomes are values: every result is a union of what was asked for and a CallError. RPC exceptions mean a
 # broken connection or a broken caller, and then the outcome of calls in flight is unknown: repeat appends
@@ -174,7 +175,8 @@ interface Reader {
   # `from`. At most `credit` bytes (limit 8 MiB), but at least one entry if there is any. If nothing is
   # committed at `from` yet, the answer waits until something is, at most `waitNs`, and is then empty. Call
   # again with the id behind the last transaction received; several calls may be in flight only if you know
-  # where each begins.
+  # where each begins. An answer holds at most 65,536 entries. While many megabytes of earlier answers wait to be read on
+  # this connection, Overloaded comes in its place: ask again.
   #
   # History may be limited (Admin.limitHistory). Who asks for what is dropped gets Truncated, with the first id that can be
   # read: nobody can bring what was before, so go on there only with a copy of it, or if you can do without. A reader group
