@@ -9,6 +9,7 @@ import json
 import os
 import random
 import shutil
+import signal
 import subprocess
 import time
 import unittest
@@ -210,6 +211,10 @@ class Backup(unittest.TestCase):
                 self.assertEqual(self.damaged_files(), [])
             path.write_bytes(whole[path])
         self.assertEqual(empty.read(), [])
+        # What a run cannot help seeing, it must not keep to itself.
+        data = whole[files[0]]
+        files[0].write_bytes(data[:4096] + bytes(len(data) - 8192) + data[-4096:])
+        self.refused(f"cannot be restored: {files[0]}", "admin", "backup", *original.connect(), "--dir", self.backup)
         # One of two seals is enough.
         sealed = bytearray(whole[files[0]])
         sealed[100] ^= 1
@@ -333,6 +338,8 @@ class Backup(unittest.TestCase):
         time.sleep(5)  # until its disk says how much of its log is committed
         original.kill(survivor)
         original.append([b"late"] * 10)
+        original.run("admin", "partition", "create", *original.connect(), "--total", 2)
+        original.append([b"apart"], "--partition", 1)
         self.admin(original, "backup")
         longer = self.feed(original)
         original.kill(*(node for node in original.nodes if node != survivor))
@@ -350,6 +357,7 @@ class Backup(unittest.TestCase):
         both = self.cluster("both", number=original.number, nodes=1)
         both.run("admin", "restore", *both.connect(), "--dir", kept)
         self.assertTrue(self.feed(both) == longer)
+        self.assertEqual(len(self.feed(both, 1)), 1, "a partition that the survivor never heard of")
         both.kill()
         restored = self.cluster("restored", number=original.number)
         self.assertNotIn(b"without a majority", restored.run("status", *restored.connect()))
@@ -407,6 +415,24 @@ class Backup(unittest.TestCase):
         self.assertEqual([json.loads(line)["data"].encode() for line in log], kept)
         self.assertIn(b"was restored without a majority", restored.run("status", *restored.connect()))
 
+    def test_a_reader_came_before_the_restore(self):
+        """Its group would read everything again, and nobody would be told."""
+        original = self.cluster("original", nodes=1)
+        original.append([b"x"] * 100)
+        original.run("feed", *original.connect(), "--group", "mailers", "--limit", 60)
+        self.admin(original, "backup")
+        restored = self.cluster("restored", number=original.number, nodes=1)
+        early = child([REEL, "feed", *restored.connect(), "--group", "mailers", "--follow"])
+        self.addCleanup(early.communicate)
+        self.addCleanup(early.kill)
+        group = ("admin", "group", "describe", *restored.connect(), "mailers", "--json")
+        deadline = time.monotonic() + TIMEOUT_S
+        while not json.loads(run_reel(REEL, *group).stdout or "{}").get("members"):
+            self.assertLess(time.monotonic(), deadline, "it never joined")
+            time.sleep(0.02)
+        early.send_signal(signal.SIGSTOP)
+        self.refused("reader group mailers", "admin", "restore", *restored.connect(), "--dir", self.backup)
+
     def test_refusals(self):
         """The wrong cluster, a log with holes: one line before anything is written."""
         original = self.cluster("original", nodes=1, settings="segment_mib = 1\n")
@@ -419,6 +445,10 @@ class Backup(unittest.TestCase):
                      self.backup)
         self.refused("give another directory", "admin", "backup", *other.connect(), "--dir", self.backup)
         self.refused("holds something else", "admin", "backup", *other.connect(), "--dir", self.directory)
+        notes = self.backup / "notes.new"
+        notes.write_text("mine")
+        self.refused("holds something else", "admin", "backup", *original.connect(), "--dir", self.backup)
+        notes.unlink()
         self.refused("holds no backup", "admin", "restore", *other.connect(), "--dir", self.directory / "other")
         same = self.cluster("same", number=original.number, nodes=1)
         same.append([b"x"] * 50)

@@ -125,6 +125,32 @@ void look_for_missing(BackupDirectory& backup) {
   }
 }
 
+bool is_unfinished(const std::string& name) {
+  return name == std::string(kBackupManifest) + kUnfinished || segments::successor_from(name);
+}
+
+std::expected<void, std::string> sync_directory(const std::string& directory) {
+  const int handle = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const bool synced = handle >= 0 && ::fsync(handle) == 0;
+  const std::string why = synced ? "" : failed(directory, "synced");
+  if (handle >= 0) ::close(handle);
+  if (!synced) return std::unexpected(why);
+  return {};
+}
+
+// With those above it, so that a loss of power takes none of them. What cannot be made shows when it is opened.
+std::expected<void, std::string> make_durably(const std::filesystem::path& directory) {
+  std::error_code error;
+  std::filesystem::path made;
+  for (const std::filesystem::path& part : directory) {
+    const std::string parent = made.empty() ? "." : made.string();
+    made /= part;
+    if (!std::filesystem::create_directory(made, error)) continue;
+    if (auto synced = sync_directory(parent); !synced) return synced;
+  }
+  return {};
+}
+
 }  // namespace
 
 Position BackupDirectory::end(GroupId group) const {
@@ -214,12 +240,7 @@ std::expected<void, std::string> write_durably(const std::string& directory, con
     return std::unexpected(why + ": make room, or give another directory");
   }
   if (::rename(temporary.c_str(), path.c_str()) != 0) return std::unexpected(failed(path.string(), "made"));
-  const int home = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool synced = home >= 0 && ::fsync(home) == 0;
-  const std::string lost = synced ? "" : failed(directory, "synced");
-  if (home >= 0) ::close(home);
-  if (!synced) return std::unexpected(lost);
-  return {};
+  return sync_directory(directory);
 }
 
 std::expected<void, std::string> write_manifest(const std::string& directory,
@@ -230,7 +251,7 @@ std::expected<void, std::string> write_manifest(const std::string& directory,
 
 std::expected<BackupLock, std::string> BackupLock::take(const std::string& path) {
   std::error_code error;
-  std::filesystem::create_directories(path, error);
+  if (const auto made = make_durably(path); !made) return std::unexpected(made.error());
   const int handle = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (handle < 0) return std::unexpected(failed(path, "opened"));
   BackupLock lock(handle);
@@ -241,7 +262,7 @@ std::expected<BackupLock, std::string> BackupLock::take(const std::string& path)
   bool known = false;
   for (std::filesystem::directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
     const std::string name = it->path().filename().string();
-    const bool part = name == kBackupManifest || segments::name_from(name) || name.ends_with(kUnfinished);
+    const bool part = name == kBackupManifest || segments::name_from(name) || is_unfinished(name);
     known = known || part;
     strange = strange || !part;
   }
@@ -250,7 +271,7 @@ std::expected<BackupLock, std::string> BackupLock::take(const std::string& path)
     return std::unexpected(path + " holds something else: give a directory that is empty, or a backup");
   if (!known) return lock;
   for (std::filesystem::directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
-    if (it->path().filename().string().ends_with(kUnfinished)) std::filesystem::remove(it->path(), error);
+    if (is_unfinished(it->path().filename().string())) std::filesystem::remove(it->path(), error);
   }
   return lock;
 }

@@ -47,7 +47,7 @@ class LateBeginning : public testing::Test {
       const log::Base base{kFirst, kTime + kFirst.value - 1};
       ASSERT_TRUE(writer.add(Bytes::copy_of(log::encode_base(base))).has_value());
     } else {
-      writer.take_over(before->segments.at(kGroup).back());
+      ASSERT_TRUE(writer.take_over(before->segments.at(kGroup).back()));
     }
     for (TxnId id = from; id < to; ++id) {
       const auto added = writer.add(entry_of(id));

@@ -6,6 +6,7 @@
 #include "harness/backup/reader.h"
 #include "harness/progress.h"
 #include "harness/refusal.h"
+#include "io/real/clock.h"
 
 namespace reel::harness {
 namespace {
@@ -58,7 +59,7 @@ void PartitionCopy::run(TxnId until, NodeId leader) {
   last_ = entry_before(end);
   BackupWriter writer(backup_.path, number_, group_, end);
   if (const auto it = backup_.segments.find(group_); it != backup_.segments.end() && !bare_) {
-    writer.take_over(it->second.back());
+    met_damage_ = !writer.take_over(it->second.back());
   }
   copy(writer, leader);
   finish(writer);
@@ -170,9 +171,18 @@ std::vector<Bytes> PartitionCopy::entries_behind(const Position& place) {
 
 // The same, and waits a moment if the node that was asked has no more yet.
 std::vector<Bytes> PartitionCopy::next_entries(const Position& place) {
-  if (place == Position{}) return first_entries();
-  std::vector<Bytes> entries = entries_behind(place);
-  if (entries.empty() && last_) static_cast<void>(cluster_.feed(group_, place.next_id));
+  std::vector<Bytes> entries = place == Position{} ? first_entries() : entries_behind(place);
+  if (!entries.empty()) {
+    idle_since_.reset();
+    return entries;
+  }
+  const io::Instant now = real::monotonic_now();
+  if (!idle_since_) idle_since_ = now;
+  if (now - *idle_since_ > BackupQuestions::kPatience) {
+    refuse(text_of(group_) + ": no node that answers has transaction " + std::to_string(place.next_id.value) +
+           ": see `reel status`, and run it again when a majority is up, or with --unsafe");
+  }
+  if (last_) static_cast<void>(cluster_.feed(group_, place.next_id));
   return entries;
 }
 

@@ -20,13 +20,14 @@ class PartitionCopy {
 
   // Copies everything before `until` from where the backup ends, and nothing that is behind it; then it is durable. What is missing
   // in between is fetched first; and requests that `leader` (0: there is none) knows to be burned by now, if no later transaction
-  // stands before them. Refuses (CommandError) when the cluster has not got it any more, or has another log, and a backup whose end
+  // stands before them. Refuses (CommandError) when the cluster has not got it any more, has another log, or brings nothing for a minute, and a backup whose end
   // cannot be read.
   void run(TxnId until, NodeId leader);
 
   TxnId first() const { return first_; }  // that is, or would be, in the backup
   TxnId next() const { return next_; }    // behind what was copied
   std::uint64_t written_bytes() const { return written_bytes_; }
+  bool met_damage() const { return met_damage_; }  // in the backup
 
  private:
   void fill(const BackupDirectory::Gap& gap);
@@ -51,6 +52,8 @@ class PartitionCopy {
   TxnId until_;
   TxnId next_;
   std::uint64_t written_bytes_ = 0;
+  bool met_damage_ = false;
+  std::optional<io::Instant> idle_since_;  // nodes answer, and have no more
 };
 
 }  // namespace reel::harness

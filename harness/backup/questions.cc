@@ -7,7 +7,6 @@
 namespace reel::harness {
 namespace {
 
-constexpr io::Duration kPatience = io::seconds(60);
 constexpr io::Duration kMoment = io::milliseconds(500);
 
 }  // namespace

@@ -11,6 +11,8 @@ namespace reel::harness {
 
 class BackupQuestions {
  public:
+  static constexpr io::Duration kPatience = io::seconds(60);
+
   BackupQuestions(real::Loop& loop, RealClient& client) : loop_(loop), client_(client) {}
 
   // `who` names what was asked for, if it is refused.

@@ -36,22 +36,22 @@ BackupWriter::BackupWriter(std::string directory, io::ClusterId cluster, GroupId
       end_(begin),
       compressor_(kLevel) {}
 
-void BackupWriter::take_over(const SealedFile& last) {
+bool BackupWriter::take_over(const SealedFile& last) {
   REEL_ASSERT(begin_ == end_ && last.seal.summary.end == begin_);
   const segments::Summary& summary = last.seal.summary;
-  if (summary.stored_bytes > kSmallFileBytes || last.blocks.size() != summary.blocks) return;
+  if (summary.stored_bytes > kSmallFileBytes || last.blocks.size() != summary.blocks) return true;
   SegmentReader reader(directory_);
   std::vector<std::byte> body;
   for (std::uint32_t i = 0; i < last.blocks.size(); ++i) {
     const auto stored = reader.read_stored(last, i);
-    if (!stored || !reader.read(last, i))
-      return;  // stays as it is: what is damaged is found by whoever looks
+    if (!stored || !reader.read(last, i)) return false;
     body.insert(body.end(), stored->span().begin(), stored->span().end());
   }
   body_ = std::move(body);
   blocks_ = last.blocks;
   raw_bytes_ = summary.raw_bytes;
   begin_ = summary.begin;
+  return true;
 }
 
 std::expected<void, std::string> BackupWriter::add(const Bytes& payload) {

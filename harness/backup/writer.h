@@ -17,8 +17,8 @@ class BackupWriter {
   BackupWriter(std::string directory, io::ClusterId cluster, GroupId group, const segments::Position& begin);
 
   // The file before, if that is small and ends where this begins, is written anew together with what follows, so that many
-  // runs leave few files. Before the first entry.
-  void take_over(const SealedFile& last);
+  // runs leave few files. Before the first entry. False: it is damaged, and stays as it is.
+  [[nodiscard]] bool take_over(const SealedFile& last);
 
   // The next entry's payload. An error is a sentence: it is damaged, or does not follow, or there is no room; what was written
   // before is safe.

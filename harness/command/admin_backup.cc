@@ -96,6 +96,9 @@ Exit verify(const BackupFlags& flags) {
       const TxnId first = first_in(*backup, group);
       fmt::print("{}: {} transactions in {} files{}\n", text_of(group), backup->end(group).next_id - first,
                  files.size(), first == TxnId() ? "" : ", from " + std::to_string(first.value) + " on");
+      if (const std::uint64_t more = backup->end(group).next_id - std::max(first, backup->cut(group));
+          more > 0)
+        fmt::print("  {} of them belong to no finished run: only `restore --unfinished` takes them\n", more);
     }
     if (backup->manifest) fmt::print("{}\n", sentence_of(backup->manifest->one_moment));
     if (!backup->manifest) fmt::print("its first run has not finished: run `reel admin backup` again\n");
@@ -205,6 +208,18 @@ void refuse_what_is_lost(const Statuses& nodes, const BackupFlags& flags) {
   }
 }
 
+// Runs that keep succeeding would hide it until the history that could mend it is gone. Content is read only on suspicion.
+void refuse_what_cannot_be_restored(const std::string& directory, bool reads_content) {
+  auto backup = open_backup(directory);
+  if (!backup) refuse(backup.error());
+  if (reads_content) check_content(*backup, [](std::uint64_t) {});
+  for (const SealedFinding& finding : backup->findings) {
+    if (finding.first == Index()) continue;
+    refuse("what is new was copied, but the backup cannot be restored: " + directory + "/" + finding.file +
+           ": " + finding.verdict + ": " + advice_for(finding));
+  }
+}
+
 Exit backup(const BackupFlags& flags) {
   real::Loop::capture_stop_signals();
   real::Loop loop;
@@ -229,7 +244,9 @@ Exit backup(const BackupFlags& flags) {
   }
   if (before->manifest) {
     manifest.copied = before->manifest->copied;
-    if (flags.unsafe) manifest.readers = before->manifest->readers;  // only a leader could tell
+    manifest.partitions =
+        std::max(manifest.partitions, before->manifest->partitions);  // survivors may know fewer
+    if (flags.unsafe) manifest.readers = before->manifest->readers;   // only a leader could tell
     if (!flags.partitions.empty() || !flags.except.empty())
       manifest.forced_at_s = std::max(manifest.forced_at_s, before->manifest->forced_at_s);
     // The others are older.
@@ -241,6 +258,7 @@ Exit backup(const BackupFlags& flags) {
   ordered_json partitions = ordered_json::array();
   std::uint64_t transactions = 0;
   std::uint64_t bytes = 0;
+  bool met_damage = false;
   for (const auto& [group, end] : ends) {
     PartitionCopy copy(cluster, *before, client.cluster(), group, low_water[group]);
     const TxnId before_it = copy.next();
@@ -250,6 +268,7 @@ Exit backup(const BackupFlags& flags) {
     const TxnId from = std::max(before_it, copy.first());
     transactions += copy.next() - from;
     bytes += copy.written_bytes();
+    met_damage = met_damage || copy.met_damage();
     partitions.push_back(
         {{"partition", group.value - 1}, {"from", from.value}, {"next_transaction", copy.next().value}});
   }
@@ -266,6 +285,7 @@ Exit backup(const BackupFlags& flags) {
     fmt::print("{} new transactions of {} partitions, {} bytes written; {}\n", transactions, ends.size(),
                bytes, sentence_of(manifest.one_moment));
   }
+  refuse_what_cannot_be_restored(flags.directory, met_damage);
   return Exit::ok;
 }
 

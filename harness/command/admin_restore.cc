@@ -10,7 +10,6 @@
 #include "harness/command/admin.h"
 #include "harness/command/connect_flags.h"
 #include "harness/progress.h"
-#include "harness/random_bits.h"
 
 namespace reel::harness {
 namespace {
@@ -73,28 +72,45 @@ void wait_for_beginnings(real::Loop& loop, BackupQuestions& cluster, const Marks
   }
 }
 
-// Positions never fall, so that groups which are at work already lose nothing.
+// Positions never fall, so that groups which are at work already lose nothing. False: shares are another member's, and stand
+// before their marks.
+bool restore_positions(BackupQuestions& cluster, const std::string& name, const Marks& positions) {
+  const std::string who = "reader group " + name;
+  // Always the same member: one that an interrupted restore has left would keep the shares from another.
+  constexpr MemberId kRestorer{0x7265'656c, 0x72'6573'746f'7265};
+  ReaderGroupCall call{name, kRestorer, ReaderGroupCall::Verb::join, io::seconds(60), {}};
+  const auto given = cluster.ask<ReaderGroupResult>(call, who);
+  for (const ReaderShare& share : given.shares) {
+    const auto it = positions.find(share.group);
+    if (it != positions.end()) call.progress.push_back({share.group, share.epoch, it->second, false});
+  }
+  call.verb = ReaderGroupCall::Verb::report;
+  static_cast<void>(cluster.ask<ReaderGroupResult>(call, who));
+  call.verb = ReaderGroupCall::Verb::leave;
+  static_cast<void>(cluster.answer(call, who));
+  const auto is_behind = [&](const ReaderPosition& position) {
+    const auto mark = positions.find(position.group);
+    return mark != positions.end() && position.next < mark->second;
+  };
+  const auto groups = cluster.ask<ReaderGroupsResult>(ReaderGroupsCall{name}, who).groups;
+  return groups.size() == 1 && std::ranges::none_of(groups.front().positions, is_behind);
+}
+
 void restore_readers(BackupQuestions& cluster, const BackupDirectory& backup, const Marks& ends) {
-  std::map<std::string, std::map<GroupId, TxnId>> marks;
+  std::map<std::string, Marks> marks;
   for (const ReaderMark& mark : backup.manifest ? backup.manifest->readers : std::vector<ReaderMark>()) {
     const GroupId group(mark.partition + 1);
     const auto end = ends.find(group);
     if (end != ends.end()) marks[mark.group][group] = std::min(mark.next, end->second);
   }
+  std::string busy;
   for (const auto& [name, positions] : marks) {
-    const std::string who = "reader group " + name;
-    ReaderGroupCall call{
-        name, {random_bits(), random_bits()}, ReaderGroupCall::Verb::join, io::seconds(60), {}};
-    const auto given = cluster.ask<ReaderGroupResult>(call, who);
-    for (const ReaderShare& share : given.shares) {
-      const auto it = positions.find(share.group);
-      if (it != positions.end()) call.progress.push_back({share.group, share.epoch, it->second, false});
-    }
-    call.verb = ReaderGroupCall::Verb::report;
-    static_cast<void>(cluster.ask<ReaderGroupResult>(call, who));
-    call.verb = ReaderGroupCall::Verb::leave;
-    static_cast<void>(cluster.answer(call, who));
+    if (!restore_positions(cluster, name, positions)) busy = name;
   }
+  if (busy.empty()) return;
+  refuse("the transactions are restored, but not how far reader group " + busy +
+         " had come, for it has members already: end them, and run this again when `reel admin group "
+         "describe` shows none");
 }
 
 Exit restore(const RestoreFlags& flags) {
