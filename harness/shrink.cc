@@ -79,10 +79,7 @@ class Shrinker {
   std::expected<Shrunk, std::string> run(const Trial& failing) {
     current_ = failing;
     limits_.jobs = std::max(1u, options_.jobs);
-    TrialLimits patient = limits_;
-    patient.cpu_seconds_max =
-        WorkerLimits().cpu_seconds_max;  // or a long run that fails late counts as endless
-    const TrialOutcome first = run_trial(failing, patient, true);
+    const TrialOutcome first = run_current();
     if (first.end == TrialEnd::passed)
       return std::unexpected("the run does not fail: there is nothing to shrink");
     signature_ = signature_of(first.failure);
@@ -90,7 +87,8 @@ class Shrinker {
     long_run_ = first.events > kLongRun;
     limits_.events_max = first.events * kEventsFactor + kEventsSpare;
     // What goes on for ever does so at its first few million events as well as at its last.
-    if (first.end == TrialEnd::unending) limits_.events_max = std::min(limits_.events_max, kEndless);
+    endless_ = first.end == TrialEnd::unending;
+    if (endless_) limits_.events_max = std::min(limits_.events_max, kEndless);
     limits_.time_max = later_than(first.time_ns);
     learn();
     Shrunk shrunk;
@@ -98,7 +96,7 @@ class Shrinker {
     if (run_all() && !spent()) shrunk.complete = true;
     shrunk.trial = current_;
     limits_.time_max = io::kNever;
-    const TrialOutcome last = run_trial(current_, limits_, true);
+    const TrialOutcome last = run_current();
     if (!last.has(signature_))
       return std::unexpected("the same run ended in two ways: it reads something undrawn");
     shrunk.end = last;
@@ -111,6 +109,13 @@ class Shrinker {
   }
 
  private:
+  // With more time than a candidate gets, or a long run that fails late counts as endless.
+  TrialOutcome run_current() const {
+    TrialLimits limits = limits_;
+    if (!endless_) limits.cpu_seconds_max = WorkerLimits().cpu_seconds_max;
+    return run_trial(current_, limits, true);
+  }
+
   double seconds() const { return std::chrono::duration<double>(Clock::now() - start_).count(); }
   bool spent() const {
     const auto runs_max = static_cast<double>(options_.runs_max);
@@ -442,7 +447,7 @@ class Shrinker {
   // What the run chooses that is not neutral. A run of its own, asked for again only when something has changed.
   const std::vector<sim::Override>& draws() {
     if (!is_current(drawn_of_)) {
-      drawn_ = run_trial(current_, limits_, true).draws;
+      drawn_ = run_current().draws;
       drawn_of_ = current_;
       ++runs_;
     }
@@ -456,6 +461,7 @@ class Shrinker {
   ShrinkOptions options_;
   Clock::time_point start_ = Clock::now();
   TrialLimits limits_;
+  bool endless_ = false;  // that is its failure
   Trial current_;
   std::string signature_;
   std::vector<NodeId> clients_;

@@ -130,7 +130,8 @@ TEST(Shrink, ShrinksWhatDiesAndWhatNeverEnds) {
     // What is kept of it is enough to see the same end again, and to see when it is another one.
     const sim::Trace trace = trace_of_end(shrunk->trial, shrunk->end);
     EXPECT_TRUE(ends_its_process(trace));
-    EXPECT_EQ(replay_end(trace, shrunk->trial.options), "the run comes to its end");  // without the tampering
+    EXPECT_EQ(replay_end(trace, shrunk->trial.options).difference,
+              "the run comes to its end");  // without the tampering
     const std::string text = draw_space_time(shrunk->trial, {}, shrunk->end.entries);
     EXPECT_NE(text.find("boots"), std::string::npos) << text;
   }

@@ -122,7 +122,7 @@ class Stepper {
     simulation.between_events([this] {
       const std::uint64_t events = simulation_->world().events();
       if (events == stepped_) return true;  // a function of the harness, or something void
-      stepped_ = events;
+      before_ = std::exchange(stepped_, events);
       if (events >= checkpoint_ + every_ && events < shared_->target) {
         checkpoint_ = events;
         (void)leave_checkpoint(events);
@@ -135,6 +135,7 @@ class Stepper {
     shared_->end = simulation.world().events();
     shared_->target = shared_->end;
     ended_ = true;
+    if (shared_->end != stepped_) before_ = stepped_;
     while (true) serve();
   }
 
@@ -196,6 +197,8 @@ class Stepper {
 
   void jump(std::uint64_t target) {
     if (shared_->seen_end) target = std::min(target, shared_->end);
+    // Two events may be one step of the world: who went back between them would be here again.
+    if (target > before_ && target < simulation_->world().events()) target = before_;
     shared_->target = target;
     shown_ = false;
     if (target >= simulation_->world().events()) return;
@@ -222,6 +225,7 @@ class Stepper {
   Simulation* simulation_ = nullptr;
   const Narrator* narrator_ = nullptr;
   std::uint64_t stepped_ = 0;
+  std::uint64_t before_ = 0;  // events of the step before this one
   std::uint64_t checkpoint_ = 0;
   bool ended_ = false;
   bool shown_ = false;
@@ -319,7 +323,8 @@ class Forker {
       if (!signature) ++futures.unended;
       if (!signature || signature->empty()) continue;
       ++futures.failed;
-      if (*signature == wanted_) ++futures.alike;
+      // Of a future that dies it is not known where.
+      if (*signature == wanted_ || wanted_.starts_with(*signature + kDiedAt)) ++futures.alike;
       futures.signatures.push_back(*signature);
     }
     found.push_back(std::move(futures));
@@ -384,10 +389,8 @@ class Forker {
       std::optional<std::string>& end = said[running[i].number];
       if (status == 0) {
         end = running[i].said;
-      } else if (signal == 0) {
-        end = "ended with status " + std::to_string(WEXITSTATUS(status));
       } else if (signal != SIGXCPU && signal != SIGKILL) {
-        end = "died of signal " + std::to_string(signal);
+        end = signature_of(death_of(status));
       }
       running.erase(running.begin() + static_cast<std::ptrdiff_t>(i));
     }

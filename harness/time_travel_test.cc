@@ -145,6 +145,20 @@ TEST(StepThrough, BackwardIsWhereItWasBefore) {
   EXPECT_EQ(lines[lines.size() - 2].substr(0, 11), "event 4001 ");
 }
 
+// Where two events are one step of the world, going back could end where it began.
+TEST(StepThrough, BackwardPassesEveryPlaceThatForwardDoes) {
+  const sim::Trace trace = record(harsh_appends(2)).trace;
+  constexpr int kSteps = 100;
+  std::string commands;
+  for (const char* step : {"n\n", "b\n"}) {
+    for (int i = 0; i < kSteps; ++i) commands += step;
+  }
+  const std::vector<std::string> lines = lines_of(steps(trace, commands));
+  ASSERT_EQ(lines.size(), 2u * kSteps + 1);
+  ASSERT_FALSE(lines[kSteps].starts_with("event 100 ")) << "there is no such step among these";
+  EXPECT_TRUE(std::equal(lines.begin(), lines.end(), lines.rbegin()));
+}
+
 // At the run's end, before its beginning, and at nonsense, stepping could hang or die.
 TEST(StepThrough, EndsAreNoTrap) {
   const sim::Trace trace = record(harsh_appends(3)).trace;
@@ -213,9 +227,12 @@ TEST(Futures, ThatDoNotEndDoNotPass) {
       if (killed) (void)raise(SIGKILL);
       _exit(1);
     };
-    const Futures futures = fork_at({{harsh_appends(1), {}, tampering.between()}, 0, ""}, {100, {}}, 3, 2);
+    const std::string its_end = "process | dead | the process died: exit status 1, at somewhere";
+    const Futures futures =
+        fork_at({{harsh_appends(1), {}, tampering.between()}, 0, its_end}, {100, {}}, 3, 2);
     EXPECT_EQ(futures.unended, killed ? 3u : 0u);
     EXPECT_EQ(futures.failed, killed ? 0u : 3u);
+    EXPECT_EQ(futures.alike, futures.failed);
   }
 }
 

@@ -89,7 +89,9 @@ std::string first_choice(const sim::Trace& left, const sim::Trace& right, std::u
   if (a.empty() || b.empty()) return "this build does not know the options of one of them";
   const auto [x, y] = std::mismatch(a.begin(), a.end(), b.begin(), b.end());
   if (x == a.end() || y == b.end()) {
-    return "every choice is the same up to there: one was made by another program";
+    return std::string("every choice is the same up to there: ") +
+           (left.options == right.options ? "one was made by another program"
+                                          : "their options make the difference");
   }
   if (x->key == y->key) {
     return "the choice " + text_of(x->key) + " is " + std::to_string(x->value) + " in the first and " +
@@ -136,7 +138,7 @@ std::string describe(const TraceDifference& difference) {
     const auto record = [](const std::optional<sim::TraceRecord>& one) {
       return one ? sim::describe(*one) : std::string("the run is over");
     };
-    text += "event " + std::to_string(*difference.index) + " is the first that differs" +
+    text += "event " + std::to_string(*difference.index + 1) + " is the first that differs" +
             (difference.may_be_earlier ? ", of those that both kept" : "") + "\n";
     text += "  first:  " + record(difference.left) + "\n  second: " + record(difference.right) + "\n";
     text += "why: " + difference.why + "\n";

@@ -53,6 +53,9 @@ TEST(TraceDifference, AnotherProgramIsSuspectedWhenEveryChoiceIsTheSame) {
   EXPECT_EQ(difference.index, 400u);
   EXPECT_NE(difference.why.find("another program"), std::string::npos);
   EXPECT_NE(difference.verdict.find("the first passes, the second fails by durability"), std::string::npos);
+  EXPECT_NE(describe(difference).find("event 401 "), std::string::npos) << "as --until and --step count";
+  other.options["scale"] = "2";
+  EXPECT_EQ(difference_of(plain, other).why.find("another program"), std::string::npos);
 }
 
 // Of runs with other seeds and options everything differs: what they were made from has to come first.

@@ -317,12 +317,11 @@ TrialOutcome outcome_of_end(const Child& child, int status) {
     outcome.failure = {kProcess, "endless", "events go on for ever"};
   } else {
     outcome.end = TrialEnd::crashed;
-    const std::string how = outcome.signal != 0 ? strsignal(outcome.signal)
-                                                : "exit status " + std::to_string(WEXITSTATUS(status));
     const std::size_t words = child.bytes.rfind(kLastWords);
     const std::string where =
         words == std::string::npos ? "" : innermost(std::string_view(child.bytes).substr(words));
-    outcome.failure = {kProcess, "dead", "the process died: " + how + (where.empty() ? "" : ", at " + where)};
+    outcome.failure = death_of(status);
+    if (!where.empty()) outcome.failure.text += kDiedAt + where;
   }
   return outcome;
 }
@@ -345,6 +344,12 @@ void stop(Child& child) {
 }
 
 }  // namespace
+
+sim::TraceFailure death_of(int status) {
+  const std::string how = WIFSIGNALED(status) ? strsignal(WTERMSIG(status))
+                                              : "exit status " + std::to_string(WEXITSTATUS(status));
+  return {kProcess, "dead", "the process died: " + how};
+}
 
 std::string signature_of(const sim::TraceFailure& failure) {
   if (failure.oracle == kProcess) return failure.oracle + " | " + failure.signature + " | " + failure.text;
@@ -381,23 +386,23 @@ sim::Trace trace_of_end(const Trial& trial, const TrialOutcome& outcome) {
 
 bool ends_its_process(const sim::Trace& trace) { return trace.failure && trace.failure->oracle == kProcess; }
 
-std::string replay_end(const sim::Trace& trace, const SimulationOptions& options) {
+ReplayedEnd replay_end(const sim::Trace& trace, const SimulationOptions& options) {
   TrialLimits limits;
   // Events that go on for ever were cut off where the recording was.
   const bool by_events = trace.failure->text == "events go on for ever";
   if (by_events) limits.events_max = trace.events - 1;
-  const TrialOutcome outcome = run_trial({options, trace.overrides, {}}, limits);
-  if (outcome.end == TrialEnd::passed) return "the run comes to its end";
+  const TrialOutcome outcome = run_trial({options, trace.overrides, {}}, limits, true);
+  if (outcome.end == TrialEnd::passed) return {"the run comes to its end"};
   // Another build has its frames elsewhere.
   if (outcome.failure.oracle != kProcess || outcome.failure.signature != trace.failure->signature) {
-    return "the run ends in another way: " + outcome.failure.text;
+    return {"the run ends in another way: " + outcome.failure.text};
   }
   if (!by_events && (outcome.events != trace.events || outcome.chain != trace.chain)) {
-    return "the run ends so after " + std::to_string(outcome.events) + " events, chain " +
-           std::to_string(outcome.chain) + ", and not after " + std::to_string(trace.events) + ", chain " +
-           std::to_string(trace.chain);
+    return {"the run ends so after " + std::to_string(outcome.events) + " events, chain " +
+            std::to_string(outcome.chain) + ", and not after " + std::to_string(trace.events) + ", chain " +
+            std::to_string(trace.chain)};
   }
-  return "";
+  return {"", outcome.entries};
 }
 
 std::optional<Found> first_with(const std::string& signature, std::span<const Trial> trials,

@@ -34,6 +34,9 @@ enum class TrialEnd : std::uint8_t {
 };
 // The oracle of those that crashed or did not end.
 inline constexpr const char* kProcess = "process";
+// Of a process that ended with this status of wait(2). Where that is known, kDiedAt and the place follow in its text.
+[[nodiscard]] sim::TraceFailure death_of(int status);
+inline constexpr const char* kDiedAt = ", at ";
 
 struct TrialOutcome {
   TrialEnd end = TrialEnd::passed;
@@ -64,8 +67,12 @@ struct TrialLimits {
 // The trace of a run that ends its process or does not end: no events, but how many there were, and the chain after them.
 [[nodiscard]] sim::Trace trace_of_end(const Trial& trial, const TrialOutcome& outcome);
 [[nodiscard]] bool ends_its_process(const sim::Trace& trace);
-// Plays it again in a process of its own. Empty: it ended in the same way, after the same events; else what differs.
-[[nodiscard]] std::string replay_end(const sim::Trace& trace, const SimulationOptions& options);
+struct ReplayedEnd {
+  std::string difference;     // empty: it ended in the same way, after the same events
+  std::uint64_t entries = 0;  // as in TrialOutcome
+};
+// Plays it again in a process of its own.
+[[nodiscard]] ReplayedEnd replay_end(const sim::Trace& trace, const SimulationOptions& options);
 
 struct Found {
   std::size_t index = 0;

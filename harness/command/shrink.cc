@@ -99,10 +99,24 @@ void ShrinkCommand::print(const Shrunk& shrunk) const {
 Exit ShrinkCommand::print_counterexample(const sim::Trace& trace) const {
   const auto counterexample = counterexample_of(trace);
   if (!counterexample) refuse(path + ": " + counterexample.error());
+  const PlayedCounterexample whole = play(*counterexample);
+  if (whole.impossible || !whole.violation) {
+    refuse(path + " does not fail in this build, so there is nothing to shrink: " +
+           whole.impossible.value_or("its steps break no rule"));
+  }
   const std::vector<explorer::Act> fewer = explorer::shortened(counterexample->bounds, counterexample->acts);
   const auto written = write_trace(trace_of({counterexample->bounds, fewer}), where());
   if (!written) refuse(written.error());
-  for (const std::string& step : play({counterexample->bounds, fewer}).steps) fmt::print("{}\n", step);
+  const PlayedCounterexample played = play({counterexample->bounds, fewer});
+  if (json) {
+    const nlohmann::ordered_json object{{"before", {{"events", counterexample->acts.size()}}},
+                                        {"after", {{"events", fewer.size()}}},
+                                        {"steps", played.steps},
+                                        {"trace", where()}};
+    fmt::print("{}\n", object.dump());
+    return Exit::ok;
+  }
+  for (const std::string& step : played.steps) fmt::print("{}\n", step);
   fmt::print("{}: {} of {} steps\n", where(), fewer.size(), counterexample->acts.size());
   return Exit::ok;
 }

@@ -86,7 +86,7 @@ Exit ReplayCommand::play_counterexample(const std::string& path, const sim::Trac
 Exit ReplayCommand::run_to_its_end(const std::string& path, const sim::Trace& trace) const {
   const auto options = options_of(trace);
   if (!options) refuse(path + ": " + options.error());
-  const std::string difference = replay_end(trace, *options);
+  const std::string difference = replay_end(trace, *options).difference;
   if (json) {
     const nlohmann::ordered_json object{
         {"trace", path},          {"seed", trace.seed},       {"same", difference.empty()},
@@ -233,21 +233,34 @@ Exit ReplayCommand::show_culprit(const sim::Trace& trace) const {
   return Exit::ok;
 }
 
-// Or whoever travels in it is shown a run that never was recorded.
-void demand_the_same_run(const std::string& path, const sim::Trace& trace) {
-  if (ends_its_process(trace)) return;
-  const auto replayed = replay(trace);
-  if (!replayed) refuse(path + ": " + replayed.error());
-  if (replayed->divergence) refuse(path + " is another run in this build: " + replayed->divergence->text);
+// Or whoever looks into it is shown a run that never was recorded. Returns how many entries of the world's queue may be played
+// before it ends its process.
+std::uint64_t demand_the_same_run(const std::string& path, const sim::Trace& trace) {
+  std::string divergence;
+  std::uint64_t entries = UINT64_MAX;
+  if (is_exploration(trace)) {
+    divergence = divergence_of(play(counterexample_at(path, trace)), trace);
+  } else if (ends_its_process(trace)) {
+    const auto options = options_of(trace);
+    if (!options) refuse(path + ": " + options.error());
+    const ReplayedEnd end = replay_end(trace, *options);
+    divergence = end.difference;
+    entries = end.entries;
+  } else {
+    const auto replayed = replay(trace);
+    if (!replayed) refuse(path + ": " + replayed.error());
+    if (replayed->divergence) divergence = replayed->divergence->text;
+  }
+  if (!divergence.empty()) refuse(path + " is another run in this build: " + divergence);
+  return entries;
 }
 
 Exit ReplayCommand::travel_in_counterexample(const sim::Trace& trace) const {
   const std::string& path = paths.front();
   if (!steps && until.empty())
     refuse(path + " is a counterexample of an exploration: it draws nothing, so it has no other futures");
+  demand_the_same_run(path, trace);
   const Counterexample counterexample = counterexample_at(path, trace);
-  const std::string divergence = divergence_of(play(counterexample), trace);
-  if (!divergence.empty()) refuse(path + " is another run in this build: " + divergence);
   if (steps) {
     step_through(counterexample, STDIN_FILENO);
     return Exit::ok;
@@ -300,16 +313,18 @@ Exit print_hash(const std::string& path) {
 }
 
 Exit view(const std::string& path, std::uint64_t lines, std::uint64_t columns) {
+  if (lines < 10 || columns < 40 || columns > 1000)
+    misuse("a diagram has at least 10 lines and 40 to 1000 columns");
   const sim::Trace trace = trace_at(path);
+  const std::uint64_t entries = demand_the_same_run(path, trace);
   if (is_exploration(trace)) {
     for (const std::string& step : play(counterexample_at(path, trace)).steps) fmt::print("{}\n", step);
     return Exit::ok;
   }
   const auto options = options_of(trace);
   if (!options) refuse(path + ": " + options.error());
-  if (lines < 10 || columns < 40 || columns > 1000)
-    misuse("a diagram has at least 10 lines and 40 to 1000 columns");
-  fmt::print("{}", draw_space_time({*options, trace.overrides, {}}, {lines, columns}));
+  fmt::print("{}", draw_space_time({*options, trace.overrides, {}}, {lines, columns}, entries));
+  if (ends_its_process(trace)) fmt::print("then {}\n", trace.failure->text);
   return Exit::ok;
 }
 
