@@ -554,6 +554,16 @@ class Clients(Contract):
         self.assertEqual(feed("--from-time", times[5] + 1), [])
         self.assertEqual(feed("--from-time", times[3], "--header-mask", 1), [b"4"])
 
+    def test_a_feed_is_interrupted(self):
+        """Half a log must not pass for the whole one."""
+        cluster = self.cluster(nodes=1)
+        cluster.append([b"x" * 100_000] * 100)
+        feed = child([REEL, "feed", *cluster.connect()])
+        feed.stdout.read(1)  # it is under way, and the pipe holds it up
+        feed.terminate()
+        _, errors = feed.communicate(timeout=60)
+        self.check_refusal(feed.returncode, errors, FINDING, ["interrupted", "--from "], "feed")
+
     def test_partitions_that_are_not_there(self):
         """A typing error in a partition must not wait for ever, nor make one."""
         cluster = self.cluster(nodes=1)
@@ -1488,6 +1498,38 @@ class Clusters(Contract):
             shutil.rmtree(path)
         self.refused(FINDING, ["--partitions"], "node", "readmit", "--config", config)
 
+    def test_what_readmission_must_not_do(self):
+        """The only copy, another node's directory, a wrong list of peers: each would be moved aside as if it were damaged."""
+        cluster = self.cluster()
+        cluster.kill()
+        before = digest_of(cluster.data_of(1))
+        text = cluster.configure(1).read_text()
+        edited = self.directory / "edited.toml"
+        for left_out, says in (("[23]", "its whole cluster"), ("3", "nodes are 1 2 3")):
+            edited.write_text(re.sub(rf"  {{ node = {left_out},.*\n", "", text))
+            self.refused(FINDING, [says], "node", "readmit", "--config", edited)
+        swapped = cluster.configure(2, data=cluster.data_of(1))
+        self.refused(FINDING, ["directory of node 1"], "node", "readmit", "--config", swapped)
+        self.assertEqual(digest_of(cluster.data_of(1)), before)
+        owner = 65534 if os.geteuid() == 0 else os.geteuid()
+        os.chown(cluster.data_of(1), owner, -1)
+        told = self.succeeds("node", "readmit", "--config", swapped, "--partitions", 1).decode()
+        self.assertIn("belongs to node 1", told)
+        self.assertNotIn("remove that", told)
+        self.assertEqual({path.stat().st_uid for path in (cluster.data_of(1), *cluster.data_of(1).iterdir())}, {owner})
+
+    def test_a_signal_before_the_cluster_answers(self):
+        """Whoever has interrupted a command that was still connecting believes that nothing happens."""
+        cluster = self.cluster(nodes=1)
+        cluster.kill()
+        append = child([REEL, "append", *cluster.connect()], stdin=subprocess.PIPE)
+        status = Path(f"/proc/{append.pid}/status")
+        while not int(re.search(r"SigBlk:\s*(\w+)", status.read_text())[1], 16) & 1 << signal.SIGINT - 1:
+            time.sleep(0.01)
+        append.send_signal(signal.SIGINT)
+        _, errors = append.communicate(b"late\n", timeout=60)
+        self.check_refusal(append.returncode, errors, FINDING, ["interrupted: nothing was sent"], "append")
+
     def test_a_damaged_node_comes_back_by_itself(self):
         """While the others serve, damage that a node cannot survive must cost nobody a night; the evidence must stay."""
         cluster = self.cluster()
@@ -1523,6 +1565,22 @@ class Clusters(Contract):
         self.assertEqual(digest_of(directory), healthy)
         segments = sorted(path.name for path in directory.glob("segment-*"))
         first = directory / segments[0]
+        # Another node's superblock does not make all files strangers.
+        own = (directory / "superblock").read_bytes()
+        shutil.copyfile(cluster.data_of(2) / "superblock", directory / "superblock")
+        self.assertEqual(run_reel(REEL, "disk", "repair", directory).returncode, FINDING)
+        (directory / "superblock").write_bytes(own)
+        self.assertEqual(digest_of(directory), healthy)
+        # What is cut short, or gone, is missed.
+        for paths, cut in (([first], lambda path: os.truncate(path, path.stat().st_size - 1)),
+                           (list(directory.glob("snapshot-*")), Path.unlink)):
+            whole = {path: path.read_bytes() for path in paths}
+            for path in paths:
+                cut(path)
+            done = run_reel(REEL, "disk", "verify", directory)
+            self.assertEqual(done.returncode, FINDING, (paths, done.stdout))
+            for path, content in whole.items():
+                path.write_bytes(content)
         data = bytearray(first.read_bytes())
         data[100] ^= 1
         first.write_bytes(data)

@@ -72,8 +72,10 @@ class Asking final : public io::Host {
 ClientReply insist(real::Loop& loop, RealClient& client, const ClientCall& call, io::Duration patience,
                    const std::string& who, std::size_t first) {
   Asking asking(loop, client, call, patience, first);
-  asking.on_start();
-  if (!asking.question().answer()) loop.run();
+  if (!loop.heard_stop_signal()) {
+    asking.on_start();
+    if (!asking.question().answer()) loop.run();
+  }
   const auto& answer = asking.question().answer();
   if (!answer) {
     asking.give_up();

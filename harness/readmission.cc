@@ -1,6 +1,8 @@
 #include "harness/readmission.h"
 
 #include <fmt/core.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -135,13 +137,62 @@ bool others_serve(real::Loop& loop, const NodeConfig& config) {
 
 using Made = std::expected<void, std::string>;
 
-Made make_next(const NodeConfig& config, const fs::path& directory, const Before& old) {
+std::vector<NodeId> voters_of(const NodeConfig& config) {
   std::vector<NodeId> voters;
   voters.reserve(config.peers.size());
   for (const PeerAddress& peer : config.peers) voters.push_back(peer.node);
   std::sort(voters.begin(), voters.end());
-  return init_directory(directory.string(), {config.cluster, config.node, old.life}, voters, old.partitions,
-                        config.options.journal, journal::Past::lost);
+  return voters;
+}
+
+// A node that knows too few voters would take a minority's word for what it has promised.
+Made check_peers(const NodeConfig& config, const fs::path& directory) {
+  if (config.peers.size() < 2) {
+    return std::unexpected(
+        "this node is its whole cluster, and nobody could bring it anything: see `reel disk repair`, or "
+        "restore a backup");
+  }
+  const auto tables = tables_of(config, directory);
+  if (!tables || tables->manifest.empty()) return {};
+  const std::vector<NodeId>& voters = tables->manifest.begin()->second.configuration.voters;
+  if (std::ranges::is_permutation(voters, voters_of(config))) return {};
+  std::string all;
+  for (const NodeId voter : voters) all += " " + std::to_string(voter.value);
+  return std::unexpected(config.dir + " says that the cluster's nodes are" + all +
+                         ", and the configuration names others: correct its peers");
+}
+
+std::string stranger_in(const NodeConfig& config, const fs::path& directory) {
+  const auto tables = read_tables(directory.string());
+  if (!tables || !tables->superblock || tables_of(config, directory)) return "";
+  return fmt::format("node {} of cluster {}", tables->superblock->node.value,
+                     tables->superblock->cluster.value);
+}
+
+// An operator is often root, and the node is not.
+Made give_as(const fs::path& made, const struct stat& old) {
+  bool given = ::chmod(made.c_str(), old.st_mode & ALLPERMS) == 0;
+  if (old.st_uid != ::geteuid()) {
+    given = given && ::chown(made.c_str(), old.st_uid, old.st_gid) == 0;
+    std::error_code error;
+    for (fs::directory_iterator it(made, error), end; !error && it != end; it.increment(error))
+      given = given && ::lchown(it->path().c_str(), old.st_uid, old.st_gid) == 0;
+  }
+  if (given) return {};
+  return std::unexpected("'" + made.string() +
+                         "' cannot be given to the node's user: run this as that user, or as root");
+}
+
+// With the owner and rights of `like`, if that exists.
+Made make_next(const NodeConfig& config, const fs::path& directory, const Before& old, const fs::path& like) {
+  struct stat status{};
+  const bool known = ::stat(like.c_str(), &status) == 0;
+  const Made made =
+      init_directory(directory.string(), {config.cluster, config.node, old.life}, voters_of(config),
+                     old.partitions, config.options.journal, journal::Past::lost);
+  // An empty one that is open to a user, as the root of a new disk may be, is not made over by that user.
+  const bool mine_to_give = known && (directory != like || ::geteuid() == 0);
+  return made && mine_to_give ? give_as(directory, status) : made;
 }
 
 // In a thread of its own, since the caller's has an event loop. `lock`: no node runs in the old directory, or begins to, until the
@@ -160,20 +211,27 @@ std::expected<Readmission, std::string> readmit_here(const NodeConfig& config, s
     if (!taken) return std::unexpected(taken.error().text);
     lock = std::move(*taken);
   }
+  if (const Made sound = check_peers(config, *directory); !sound) return std::unexpected(sound.error());
   const Before old = before(config, *directory, {partitions, Incarnation(after_life)});
+  const std::string stranger = stranger_in(config, *directory);
+  if (old.partitions == 0 && !stranger.empty()) {
+    return std::unexpected(config.dir + " is the directory of " + stranger +
+                           ": correct 'dir'; or, to have it moved aside all the same, give --partitions");
+  }
   if (old.partitions == 0) {
     return std::unexpected("nothing is left in " + config.dir +
                            " that says how many partitions the cluster has: see `reel admin partition list`, "
                            "and give --partitions");
   }
   if (!replaces) {  // perhaps where a new disk is mounted
-    if (const Made made = make_next(config, *directory, old); !made) return std::unexpected(made.error());
-    return Readmission{old.partitions, {}};
+    if (const Made made = make_next(config, *directory, old, *directory); !made)
+      return std::unexpected(made.error());
+    return Readmission{old.partitions, {}, {}};
   }
   const fs::path next = directory->string() + kNext;
   std::error_code error;
   fs::remove_all(next, error);
-  if (const Made made = make_next(config, next, old); !made) {
+  if (const Made made = make_next(config, next, old, *directory); !made) {
     fs::remove_all(next, error);
     return std::unexpected(made.error());
   }
@@ -184,7 +242,7 @@ std::expected<Readmission, std::string> readmit_here(const NodeConfig& config, s
   }
   fs::rename(next, *directory, error);
   if (error) return std::unexpected("'" + next.string() + "' cannot be renamed: " + error.message());
-  return Readmission{old.partitions, aside->string()};
+  return Readmission{old.partitions, aside->string(), stranger};
 }
 
 }  // namespace

@@ -18,14 +18,15 @@ namespace reel::harness {
 
 struct Readmission {
   std::uint32_t partitions = 0;
-  std::string aside;  // where the old directory is now; empty: there was nothing in it
+  std::string aside;     // where the old directory is now; empty: there was nothing in it
+  std::string stranger;  // whose it was, as "node 1 of cluster 7"; empty: this node's, or nobody can tell
 };
 
 // A crash may have come when the old directory was moved aside and the new one had not got its name. Call it before a node starts.
 void finish_readmission(const NodeConfig& config);
 
 // `partitions`, `after_life`: what the old directory does not say any more; 0: it does. The node must not be running. An error is
-// one sentence, and everything is where it was.
+// one sentence (also: there is no other node, or the configuration names other ones than the directory does), and everything is where it was.
 [[nodiscard]] std::expected<Readmission, std::string> readmit(const NodeConfig& config,
                                                               std::uint32_t partitions = 0,
                                                               std::uint64_t after_life = 0);

@@ -68,6 +68,7 @@ void RealClient::discover(const std::vector<std::string>& addresses, io::Duratio
   const io::Instant deadline = real::monotonic_now() + patience;
   while (true) {
     const std::vector<real::Found> found = world_->remote.discover(addresses).wait(loop_.wait_scope());
+    if (loop_.heard_stop_signal()) refuse("interrupted: nothing was sent");
     take(found);
     if (!nodes_.empty()) return;
     for (const real::Found& one : found) {

@@ -177,6 +177,8 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
   }
   if (std::filesystem::is_directory(config.dir, error) &&
       !std::filesystem::exists(config.dir + "/superblock", error)) {
+    if (error)
+      return std::unexpected("directory " + config.dir + ": " + error.message() + ": see whose it is");
     return std::unexpected("directory " + config.dir +
                            " holds no node's data: correct 'dir', or make a data directory "
                            "elsewhere with `reel node init`");

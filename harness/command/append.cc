@@ -550,11 +550,12 @@ Exit append(const AppendFlags& flags) {
   check(flags);
   real::Loop::capture_stop_signals();
   real::Loop loop;
-  RealClient client(loop, flags.connect);
   AppendHost* appending = nullptr;
   loop.on_stop_signal([&](int) { appending == nullptr ? loop.stop() : appending->interrupt(); });
+  RealClient client(loop, flags.connect);
   const Prospect prospect = look_ahead(loop, client, flags);
   check_based_on(loop, client, flags);
+  if (loop.heard_stop_signal()) refuse("interrupted: nothing was sent");
   AppendHost host(loop, client, flags, prospect);
   appending = &host;
   host.on_start();

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
+#include "harness/journal_files.h"
 #include "harness/rehearsal.h"
 #include "harness/sealed_repair.h"
 #include "io/real/disk.h"
@@ -43,7 +44,9 @@ Exit repair(const RepairFlags& flags) {
   auto sealed = read_sealed_files(flags.directory, true);
   if (!sealed) refuse(sealed.error());
   std::vector<SealedRepair> repairs;
-  if (rehearsal.stamp) {
+  // If the tables do not bear the superblock out, that may be the stranger here, and all the files at home.
+  const auto tables = read_tables(flags.directory);
+  if (rehearsal.stamp && tables && tables->refusal.empty()) {
     auto done = repair_sealed_files(flags.directory, *sealed, *rehearsal.stamp, flags.dry);
     if (!done) refuse(done.error());
     repairs = std::move(*done);

@@ -1,5 +1,7 @@
 #include <fmt/core.h>
 
+#include <filesystem>
+#include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
 
@@ -90,6 +92,28 @@ ordered_json json_of(const Finding& finding) {
   return json;
 }
 
+// A log that does not begin with its first entry needs a state to go on from. By names alone, since a running node replaces them.
+std::vector<SealedFinding> missing_states(const std::string& directory) {
+  const auto tables = read_tables(directory);
+  if (!tables) return {};
+  std::map<GroupId, Index> saved;
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
+       it.increment(error)) {
+    const auto name = segments::name_from(it->path().filename().string());
+    if (name && name->kind == FileKind::snapshot)
+      saved[name->group] = std::max(saved[name->group], name->index);
+  }
+  std::vector<SealedFinding> missing;
+  for (const auto& [group, log] : tables->manifest) {
+    if (error || saved[group] + 1 >= log.first) continue;
+    const Index last = log.first - 1;
+    missing.push_back({text_of(segments::FileName{group, FileKind::snapshot, last}), std::nullopt,
+                       kNoSuchFile, group, FileKind::snapshot, last, last});
+  }
+  return missing;
+}
+
 Exit verify(const VerifyFlags& flags) {
   const auto journal = survey_journal(flags.directory);
   if (!journal) refuse(journal.error());
@@ -98,6 +122,7 @@ Exit verify(const VerifyFlags& flags) {
   std::vector<Finding> findings;
   for (const JournalFinding& finding : journal->findings) findings.push_back(told(finding));
   for (const SealedFinding& finding : sealed->findings) findings.push_back(told(finding));
+  for (const SealedFinding& finding : missing_states(flags.directory)) findings.push_back(told(finding));
   if (flags.json) {
     ordered_json all = ordered_json::array();
     for (const Finding& finding : findings) all.push_back(json_of(finding));

@@ -100,6 +100,9 @@ class FeedHost final : public client::Driver {
   Exit report() {
     write_out();
     if (!error_.empty()) refuse(error_);
+    if (!flags_.follow && !done_)
+      refuse("interrupted before the end of the log: go on with --from " +
+             std::to_string(readers().front()->next().value));
     return Exit::ok;
   }
 
@@ -153,10 +156,10 @@ Exit feed(const FeedFlags& flags) {
   real::Loop::capture_stop_signals();
   std::signal(SIGPIPE, SIG_IGN);
   real::Loop loop;
+  if (flags.group.name.empty()) loop.on_stop_signal([&](int) { loop.stop(); });
   RealClient client(loop, flags.connect);
   if (!flags.group.name.empty()) return feed_group(loop, client, flags.group);
   FeedHost host(loop, client, flags);
-  loop.on_stop_signal([&](int) { loop.stop(); });
   host.on_start();
   loop.run();
   return host.report();

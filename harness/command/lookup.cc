@@ -42,8 +42,8 @@ Found found_by(real::Loop& loop, RealClient& client, const LookupFlags& flags) {
 Exit lookup(const LookupFlags& flags) {
   real::Loop::capture_stop_signals();
   real::Loop loop;
-  RealClient client(loop, flags.connect);
   loop.on_stop_signal([&](int) { loop.stop(); });
+  RealClient client(loop, flags.connect);
   const Found found = found_by(loop, client, flags);
   if (!found && found.error().code == ErrorCode::deadline_exceeded) {
     refuse("no answer for " + std::to_string(flags.patience_s) +

@@ -22,8 +22,11 @@ Exit run_readmit(const ReadmitFlags& flags) {
   if (!made) refuse(made.error());
   fmt::print("made {} anew for node {} of cluster {}, with {} partitions\n", config.dir, config.node.value,
              config.cluster.value, made->partitions);
-  if (!made->aside.empty())
+  if (!made->stranger.empty()) {
+    fmt::print("what it held is in {}: that belongs to {}, which may need it\n", made->aside, made->stranger);
+  } else if (!made->aside.empty()) {
     fmt::print("what it held is in {}: remove that when the node counts again\n", made->aside);
+  }
   fmt::print("start the node: it counts again when every other node of the cluster has answered it once\n");
   return Exit::ok;
 }

@@ -56,8 +56,8 @@ Exit resolve(const ResolveFlags& flags) {
   if (flags.sequence < 1 || flags.sequence > kSequenceMax) misuse("--sequence must be from 1 to 2^62");
   real::Loop::capture_stop_signals();
   real::Loop loop;
-  RealClient client(loop, flags.connect);
   loop.on_stop_signal([&](int) { loop.stop(); });
+  RealClient client(loop, flags.connect);
   const std::string what = "sequence " + std::to_string(flags.sequence) + " of session " + text_of(*session);
   const ResolveCall call{GroupId(flags.partition + 1), *session, Index(flags.opened),
                          Sequence(flags.sequence), !flags.no_burn};

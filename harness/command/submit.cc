@@ -508,9 +508,9 @@ Exit submit(const SubmitFlags& flags) {
   }
   real::Loop::capture_stop_signals();
   real::Loop loop;
-  RealClient client(loop, flags.connect);
   SubmitHost* submitting = nullptr;
   loop.on_stop_signal([&](int) { submitting == nullptr ? loop.stop() : submitting->interrupt(); });
+  RealClient client(loop, flags.connect);
   Outlooks prospects = look_ahead(loop, client, flags);
   if (!flags.session.empty()) {
     for (auto& [partition, prospect] : prospects) {
@@ -525,6 +525,7 @@ Exit submit(const SubmitFlags& flags) {
   const io::Duration patience = io::milliseconds(static_cast<std::int64_t>(flags.deadline_ms));
   check_based_on(loop, client, lines, works, patience);
   if (flags.session.empty()) draw_where_history_is_dropped(loop, client, works, session, patience, prospects);
+  if (loop.heard_stop_signal()) refuse("interrupted: nothing was sent");
   SubmitHost host(loop, client, flags, lines, works, session, prospects);
   submitting = &host;
   host.on_start();

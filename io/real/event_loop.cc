@@ -270,6 +270,7 @@ void Loop::on_stop_signal(std::function<void(int)> callback) {
 kj::Promise<void> Loop::hear(int signal) {
   return port().onSignal(signal).then([this, signal](siginfo_t&&) {
     note_activity();
+    heard_stop_signal_ = true;
     stop_signal_(signal);
     return hear(signal);
   });

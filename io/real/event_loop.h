@@ -131,6 +131,8 @@ class Loop final : private kj::TaskSet::ErrorHandler {
   // hear them. The callback gets the signal's number, and comes again if the user insists.
   static void capture_stop_signals();
   void on_stop_signal(std::function<void(int)> callback);
+  // Once and for all. A stop() may be one of several in its turn, and nobody learns of it.
+  bool heard_stop_signal() const { return heard_stop_signal_; }
 
   std::uint64_t turns() const { return turns_; }  // that ended in a flush
 
@@ -160,6 +162,7 @@ class Loop final : private kj::TaskSet::ErrorHandler {
   bool flush_armed_ = false;
   bool activity_wakes_ = true;  // someone looks at what happened after each turn
   bool stopping_ = false;
+  bool heard_stop_signal_ = false;
   kj::Own<void> mailbox_watch_;
   kj::TaskSet tasks_;  // last: its promises refer to all of the above
 };
