@@ -309,6 +309,7 @@ class Operator {
       log::TransactionInput input;
       input.header = content_.header_of(sequence);
       input.data = data;
+      oracles_.submitted(group, stream.session, call.first + i, input);
       log::append_record(block, input);
     }
     call.block = Bytes::copy_of(block);

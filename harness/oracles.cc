@@ -149,6 +149,11 @@ void Oracles::session_opened(GroupId group, SessionId session, bool ordered) {
   if (ordered) log_of(group).declare_ordered(session);
 }
 
+void Oracles::submitted(GroupId group, SessionId session, Sequence sequence,
+                        const log::TransactionInput& input) {
+  log_of(group).submitted(session, sequence, io::digest64(input.data, input.header));
+}
+
 void Oracles::acknowledged(GroupId group, SessionId session, const CommittedRun& run) {
   for (std::uint32_t i = 0; i < run.count; ++i) {
     take(log_of(group).acknowledged(session, run.first + i, run.id + i, run.time + i));

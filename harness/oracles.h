@@ -49,6 +49,7 @@ class Oracles final : public node::StepObserver {
 
   // ---- from clients
   void session_opened(GroupId group, SessionId session, bool ordered);
+  void submitted(GroupId group, SessionId session, Sequence sequence, const log::TransactionInput& input);
   void acknowledged(GroupId group, SessionId session, const CommittedRun& run);
   void conflicted(GroupId group, const model::LockRequest& request, std::uint32_t lock, TxnId by);
   void stale(GroupId group, const model::LockRequest& request, TxnId floor);

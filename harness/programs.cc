@@ -91,6 +91,7 @@ void AppendProgram::submit_burst() {
     log::TransactionInput input;
     input.header = content_.header_of(next_);
     input.data = data;
+    oracles_.submitted(plan_.appender.group, memory_.session, next_, input);
     appender()->submit(input);
     memory_.submitted = std::max(memory_.submitted, next_);
     ++next_;

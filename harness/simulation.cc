@@ -510,6 +510,8 @@ bool Simulation::core_agrees() const {
 // The segment with this transaction is damaged or missing on all who are left, though nobody could know when the last one that
 // had it whole went for good: whoever reads there gets no further.
 bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
+  // What nothing has destroyed, and nobody has taken along, the nodes have dropped themselves.
+  if (core_.size() == voters_.size() && !something_was_destroyed()) return false;
   return std::all_of(core_.begin(), core_.end(), [&](NodeId id) {
     const node::Node& node = driver(id)->node();
     if (next >= node.group(group)->state().first_id() || node.archive()->replacing(group)) return false;
@@ -572,16 +574,18 @@ void Simulation::heal_and_settle() {
     done = widen_core(healed, waiting);
   settled_ = done;
   // Crashes alone leave nothing that all voters together could not decide.
-  const auto bookings = ledger_.bookings();
-  const bool damaged = std::any_of(bookings.begin(), bookings.end(), [](const sim::Booking& booking) {
-    return booking.loss == sim::LossClass::damage || booking.loss == sim::LossClass::content ||
-           booking.loss == sim::LossClass::amnesia;
-  });
-  if (!done && !over() && damaged && waits_for_the_silent()) {
+  if (!done && !over() && something_was_destroyed() && waits_for_the_silent()) {
     noticed_->marked("harness.a_group_waits_for_an_operator", world_->time());
     return;
   }
   if (!done && !over() && bounded) world_->fail("liveness", "liveness", who_waits());
+}
+
+bool Simulation::something_was_destroyed() const {
+  return std::ranges::any_of(ledger_.bookings(), [](const sim::Booking& booking) {
+    return booking.loss == sim::LossClass::damage || booking.loss == sim::LossClass::content ||
+           booking.loss == sim::LossClass::amnesia;
+  });
 }
 
 // Whether a group of the core has an entry that nobody in the core can read, and too few of it know that it was never
@@ -594,7 +598,8 @@ bool Simulation::waits_for_the_silent() const {
       const node::Group* group = replica->node().group(GroupId(number));
       if (group == nullptr) continue;
       for (const raft::Fault& fault : group->core().faults()) {
-        if (!is_whole_in_core(GroupId(number), group->core().at(fault.index)->id())) return true;
+        const EntryId entry = group->core().at(fault.index)->id();
+        if (!is_whole_in_core(group->id(), entry) && !is_ruled_out_by_core(group->id(), entry)) return true;
       }
     }
   }
@@ -610,6 +615,18 @@ bool Simulation::is_whole_in_core(GroupId group, EntryId entry) const {
     const auto held = there->core().at(entry.index);
     return held && held->id() == entry && there->core().fault_at(entry.index) == nullptr;
   });
+}
+
+// So many who have forgotten nothing lack it that no majority can have held it.
+bool Simulation::is_ruled_out_by_core(GroupId group, EntryId entry) const {
+  const auto lacking = std::ranges::count_if(core_, [&](NodeId id) {
+    const node::Driver* replica = driver(id);
+    const node::Group* there = replica == nullptr ? nullptr : replica->node().group(group);
+    if (there == nullptr || there->core().condition() == raft::Condition::forgetful) return false;
+    const auto held = there->core().at(entry.index);
+    return !held || held->id() != entry;
+  });
+  return 2 * lacking >= std::ssize(voters_);
 }
 
 // An operator brings back everybody who is not lost.

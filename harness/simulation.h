@@ -156,7 +156,9 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void check();
   sim::FaultPlan draw_plan();
   std::string who_waits() const;
+  bool something_was_destroyed() const;
   bool waits_for_the_silent() const;
+  bool is_ruled_out_by_core(GroupId group, EntryId entry) const;
   bool is_whole_in_core(GroupId group, EntryId entry) const;
   template <class Predicate>
   bool widen_core(std::vector<NodeId> healed, const Predicate& waiting);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "io/ports/assert.h"
 #include "io/ports/checksum.h"
 
 namespace reel::model {
@@ -57,6 +58,12 @@ std::optional<TxnId> LogOracle::RequestTable::find(const Request& request) const
 
 void LogOracle::declare_ordered(SessionId session) { ordered_.try_emplace(session); }
 
+void LogOracle::submitted(SessionId session, Sequence sequence, std::uint64_t digest) {
+  std::vector<std::uint64_t>& digests = submitted_[session];
+  if (sequence.value == digests.size() + 1) digests.push_back(digest);
+  REEL_CHECK(digests.at(sequence.value - 1) == digest);
+}
+
 LogOracle::Progress& LogOracle::progress_of(NodeId node) {
   for (Progress& progress : nodes_) {
     if (progress.node == node) return progress;
@@ -111,6 +118,14 @@ LogOracle::Finding LogOracle::define(NodeId node, TxnId id, const Transaction& t
     return violation("burn", "node ", node, " applies session ", transaction.session.high, "/",
                      transaction.session.low, " sequence ", transaction.sequence, " at id ", id,
                      ", but its client was told that it is burned");
+  }
+  if (const auto given = submitted_.find(transaction.session); given != submitted_.end()) {
+    const std::uint64_t at = transaction.sequence.value - 1;
+    if (at >= given->second.size() || given->second[at] != transaction.digest) {
+      return violation("content", "node ", node, " applies session ", transaction.session.high, "/",
+                       transaction.session.low, " sequence ", transaction.sequence, " at id ", id,
+                       ", and that is not what its client submitted");
+    }
   }
   if (!log_.empty() && transaction.time <= log_.back().time) {
     return violation("commit-time", "transaction ", id, " has time ", transaction.time, ", its predecessor ",

@@ -1,5 +1,6 @@
 // The log oracle: what clients were promised, held against what nodes applied and what feeds delivered. One
-// oracle watches one partition. It is fed with three kinds of fact, in the order in which they happen:
+// oracle watches one partition. It is fed with four kinds of fact, in the order in which they happen:
+//   submitted     a client made a request with this content; optional, for sessions that count from 1
 //   applied       a node's state machine took a transaction in; each life starts again at id 0 (restarted()), or behind a
 //                 snapshot (restored())
 //   acknowledged  a client was told that its request is committed
@@ -13,6 +14,7 @@
 //
 // Names of what can be violated (stable):
 //   durability     an acknowledged transaction is not what stands at its id, or is gone from the core
+//   content        a request stands in the log with another content than its client gave it
 //   exactly-once   one (session, sequence) stands at two ids
 //   burn           a request that a client was told is burned stands in the log
 //   gap-free       ids are not applied as 0, 1, 2, …, or from a base on; a snapshot goes back, or has what nobody applied
@@ -52,6 +54,9 @@ class LogOracle {
 
   // Every append of this session demands its predecessor; to be said before its first one is applied.
   void declare_ordered(SessionId session);
+
+  // Of a session's sequences 1, 2, 3, …, each before it is sent; any of them again, unchanged.
+  void submitted(SessionId session, Sequence sequence, std::uint64_t digest);
 
   [[nodiscard]] Finding applied(NodeId node, TxnId id, const Transaction& transaction);
   // The node's log begins with a base: it has nothing before `next`, and nor has any other.
@@ -117,9 +122,10 @@ class LogOracle {
   TxnId first_;                   // 0, or what a base says
   std::vector<Transaction> log_;  // from there on, as the first node applied it
   RequestTable requests_;
-  std::vector<Progress> nodes_;            // in order of appearance
-  std::map<SessionId, Sequence> ordered_;  // the last sequence that was applied
-  std::map<Reader, TxnId> readers_;        // what comes next
+  std::map<SessionId, std::vector<std::uint64_t>> submitted_;  // digests, from sequence 1 on
+  std::vector<Progress> nodes_;                                // in order of appearance
+  std::map<SessionId, Sequence> ordered_;                      // the last sequence that was applied
+  std::map<Reader, TxnId> readers_;                            // what comes next
   std::map<TxnId, std::vector<Claim>> claims_;
   std::size_t claims_size_ = 0;
   TxnId acknowledged_end_;  // one behind the highest acknowledged id

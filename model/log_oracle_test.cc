@@ -31,6 +31,15 @@ std::string acknowledge(LogOracle& oracle, std::uint64_t id) {
 }
 const std::vector<NodeId> kCore{kA, kB};
 
+TEST(LogOracle, WhatStandsInTheLogIsWhatWasSubmitted) {
+  // All nodes could agree on a neighbour's record, under the right request.
+  LogOracle oracle;
+  oracle.submitted(kSession, Sequence(1), at(0).digest);
+  oracle.submitted(kSession, Sequence(2), at(0).digest);
+  EXPECT_EQ(name(oracle.applied(kA, TxnId(0), at(0))), "");
+  EXPECT_EQ(name(oracle.applied(kA, TxnId(1), at(1))), "content");
+}
+
 TEST(LogOracle, ALogMayBeginLateIfItDoesSoEverywhere) {
   // A node whose log begins elsewhere has lost something, or has what nobody else can have.
   LogOracle oracle;
