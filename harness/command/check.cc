@@ -1,10 +1,12 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cctype>
 #include <fstream>
 #include <iostream>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <thread>
 
 #include "harness/bench/figures.h"
@@ -135,6 +137,11 @@ HistoryRules CheckCommand::rules_for(HistoryFormat of) const {
   HistoryRules rules;
   rules.model = *known;
   rules.initial = initial;
+  const bool is_word = !initial.empty() && std::isalpha(static_cast<unsigned char>(initial[0])) != 0;
+  if (of == HistoryFormat::jsonl && is_word &&
+      !std::set<std::string>{"nil", "null", "true", "false"}.contains(initial))
+    misuse("--initial is '" + shown(initial) +
+           "', which no JSON is: a string needs its quotes, and those the shell's");
   // Files in EDN come from Knossos' and Jepsen's world, where these words say less.
   const bool reg = *known == CheckModel::reg || *known == CheckModel::cas_register;
   const bool jepsen = of == HistoryFormat::edn && reg;
@@ -427,7 +434,7 @@ void add_check(CLI::App& app, Run& run) {
       "what is there before anybody writes, as EDN or JSON; default: nil, for kv the empty string");
   command->add_option("--nil", state->nil,
                       "a read of nil means: absent (nobody wrote yet), any (nobody knows what was read); "
-                      "default: any for registers in EDN");
+                      "default: any for registers in EDN; to kv, absent is the initial string");
   command->add_option(
       "--failed-cas", state->failed_cas,
       "a failed cas is: evidence that another value was there, or ignored; default: ignored in EDN");

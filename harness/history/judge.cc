@@ -67,6 +67,38 @@ std::uint64_t first_bad_time(const ObjectHistory& history, const ObjectPart& par
   return *first;
 }
 
+struct BadEnd {
+  std::uint64_t time = Operation::kOpen;
+  std::uint32_t operation = 0;  // of the history
+};
+
+// Until an operation has failed it is pending like any other, and may explain what nothing explains afterwards. `time`: where the
+// shortest illegal prefix ends if those that fail are left out from the start.
+BadEnd first_bad_end(const ObjectHistory& history, const ObjectPart& part, const JudgeOptions& options,
+                     std::uint64_t time) {
+  std::vector<BadEnd> ends;
+  for (std::size_t at = 0; at < part.operations.size(); ++at) {
+    const Operation& operation = part.operations[at];
+    if (!operation.open() && operation.returned >= time)
+      ends.push_back({operation.returned, part.numbers[at]});
+  }
+  for (const auto& [number, operation] : part.without_effect) {
+    if (operation.returned > time) ends.push_back({operation.returned, number});
+  }
+  std::ranges::sort(ends, {}, &BadEnd::time);
+  const auto legal = [&](const BadEnd& end) {
+    std::vector<Operation> operations = part.operations;
+    for (const auto& [number, operation] : part.without_effect) {
+      if (operation.call <= end.time && operation.returned > end.time) operations.push_back(operation);
+    }
+    if (operations.size() == part.operations.size()) return false;
+    std::ranges::stable_sort(operations, {}, &Operation::call);
+    const model::CheckOptions check{.steps_max = options.steps_max, .witness = false};
+    return check_part(history, cut(operations, end.time), options.by_key, check).verdict != Verdict::illegal;
+  };
+  return legal(ends.front()) ? *std::partition_point(ends.begin() + 1, ends.end() - 1, legal) : ends.front();
+}
+
 std::string why_unknown(const ObjectHistory& history, const ObjectPart& part, const CheckResult& result,
                         const JudgeOptions& options) {
   const std::uint32_t at = part.numbers[result.offender];
@@ -87,7 +119,6 @@ void explain(const ObjectHistory& history, const ObjectPart& part, std::uint64_t
   const std::vector<Operation> before = cut(part.operations, time);
   std::uint32_t offender = 0;
   while (before[offender].returned != time) ++offender;
-  judgement.first_bad = part.numbers[offender];
   if (!options.core) return;
   judgement.core =
       minimal_core(history, before, offender, options.by_key, std::min(options.steps_max, kCoreSteps));
@@ -134,12 +165,14 @@ Judgement judge(const ObjectHistory& history, const JudgeOptions& options) {
   const std::vector<ObjectPart> parts = parts_of(history, options.by_key);
   std::vector<CheckResult> results(parts.size());
   std::vector<std::uint64_t> bad_times(parts.size(), Operation::kOpen);
+  std::vector<BadEnd> bad_ends(parts.size());
   on_threads(options.threads, parts.size(), [&](std::size_t at) {
     results[at] = check_part(history, parts[at].operations, options.by_key,
                              {.steps_max = options.steps_max, .witness = true});
     if (results[at].verdict == Verdict::illegal) {
       const std::uint64_t found = parts[at].operations[results[at].offender].returned;
       bad_times[at] = first_bad_time(history, parts[at], options, found);
+      bad_ends[at] = first_bad_end(history, parts[at], options, bad_times[at]);
     }
   });
   Judgement judgement;
@@ -154,6 +187,7 @@ Judgement judge(const ObjectHistory& history, const JudgeOptions& options) {
   if (worst != bad_times.end() && *worst != Operation::kOpen) {
     judgement.verdict = Verdict::illegal;
     judgement.why_unknown.clear();
+    judgement.first_bad = std::ranges::min(bad_ends, {}, &BadEnd::time).operation;
     explain(history, parts[static_cast<std::size_t>(worst - bad_times.begin())], *worst, options, judgement);
   } else if (judgement.verdict == Verdict::ok) {
     merge_orders(history, parts, results, options.by_key, judgement);

@@ -5,7 +5,8 @@
 // on several threads; what comes out does not depend on how many. Each key has the whole budget, counted in steps of its model.
 //
 // The first bad event is the return at which the history, cut off behind it and with whatever is pending open, is no longer
-// explainable: the shortest illegal prefix. What pending operations return later plays no part.
+// explainable: the shortest illegal prefix. What pending operations return later plays no part, nor that they fail: so it may be
+// the failure of a write that was read. The core knows of all failures, and may end before it.
 #pragma once
 
 #include <cstdint>

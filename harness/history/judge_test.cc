@@ -79,6 +79,7 @@ TEST(Meaning, TheInitialValueIsAbsentUnlessItIsTold) {
   const std::string reads_nil = "0 invoke read nil; 0 ok read nil";
   EXPECT_FALSE(is_ok(reads_zero, rules_of(CheckModel::reg)));
   EXPECT_TRUE(is_ok(reads_nil, rules_of(CheckModel::reg)));
+  EXPECT_TRUE(is_ok(reads_nil, rules_of(CheckModel::reg, "null")));
   EXPECT_TRUE(is_ok(reads_zero, rules_of(CheckModel::reg, "0")));
   EXPECT_FALSE(is_ok(reads_nil, rules_of(CheckModel::reg, "0")));
   EXPECT_FALSE(is_ok(reads_zero, rules_of(CheckModel::reg, "\"0\"")));
@@ -221,6 +222,21 @@ TEST(Judge, TheFirstBadEventIsTheEndOfTheShortestIllegalPrefix) {
   const Judgement judgement = judged(lines, rules);
   ASSERT_EQ(judgement.verdict, Verdict::illegal);
   EXPECT_EQ(judgement.first_bad, 0u);  // the cas, when it fails: until then both reads had an explanation
+  const std::string write = "0 invoke write 1; 1 invoke read nil; 1 ok read 1; 0 fail write 1";
+  EXPECT_EQ(judged(write, rules).first_bad, 0u);
+}
+
+TEST(Judge, AppendsThatNobodySawAreTriedInOneOrder) {
+  // A dozen that timed out have half a billion orders.
+  std::string lines;
+  for (int i = 1; i <= 12; ++i) lines += std::to_string(i) + " invoke append " + std::to_string(i) + "; ";
+  const JudgeOptions little{.steps_max = 10'000};
+  const std::string asks = lines + "0 invoke high-water nil; 0 ok high-water ";
+  EXPECT_EQ(judged(asks + "12", rules_of(CheckModel::log), little).verdict, Verdict::ok);
+  EXPECT_EQ(judged(asks + "13", rules_of(CheckModel::log), little).verdict, Verdict::illegal);
+  EXPECT_EQ(
+      judged(asks + "12; 0 invoke feed nil; 0 ok feed [7 3]", rules_of(CheckModel::log), little).verdict,
+      Verdict::ok);
 }
 
 TEST(Judge, AStaleReadIsToldInWords) {
@@ -365,12 +381,13 @@ bool explainable(const model::SequentialModel& model, const std::vector<Operatio
   return false;
 }
 
-// What counts, as it stood at a time.
-std::vector<Operation> prefix(const ObjectHistory& history, std::uint64_t time) {
+// What counts, as it stood at a time; `with_hindsight`: without what fails only later.
+std::vector<Operation> prefix(const ObjectHistory& history, std::uint64_t time, bool with_hindsight) {
   std::vector<Operation> operations;
   for (std::uint32_t at = 0; at < history.size(); ++at) {
     Operation operation = history.operations()[at];
-    if (!history.source(at).counts || operation.call > time) continue;
+    const bool fails_later = !with_hindsight && !operation.open() && operation.returned > time;
+    if ((!history.source(at).counts && !fails_later) || operation.call > time) continue;
     if (operation.returned > time) operation.returned = Operation::kOpen;
     operations.push_back(operation);
   }
@@ -409,7 +426,7 @@ void expect_core(Brute& brute, const ObjectHistory& history, const Judgement& ju
   }
   ASSERT_FALSE(brute.legal(core)) << text;
   for (std::size_t out = 0; out < core.size(); ++out) {
-    if (judgement.core[out].operation == *judgement.first_bad || judgement.core[out].at_any_time) continue;
+    if (core[out].returned == bad_time || judgement.core[out].at_any_time) continue;
     std::vector<Operation> rest = core;
     rest[out] = loosen(rest[out]);
     if (is_pure(history, core[out])) rest.erase(rest.begin() + static_cast<std::ptrdiff_t>(out));
@@ -433,11 +450,14 @@ void compare(std::uint64_t seed, CheckModel model, std::uint64_t keys, std::uint
   std::vector<std::uint64_t> returns;
   for (std::uint32_t at = 0; at < history.size(); ++at) {
     const Operation& operation = history.operations()[at];
-    if (history.source(at).counts && !operation.open()) returns.push_back(operation.returned);
+    if (!operation.open()) returns.push_back(operation.returned);
   }
   std::sort(returns.begin(), returns.end());
-  const auto bad = std::find_if(returns.begin(), returns.end(),
-                                [&](std::uint64_t time) { return !brute.legal(prefix(history, time)); });
+  const auto first_illegal = [&](bool with_hindsight) {
+    return std::ranges::find_if(
+        returns, [&](std::uint64_t time) { return !brute.legal(prefix(history, time, with_hindsight)); });
+  };
+  const auto bad = first_illegal(false);
   ASSERT_EQ(judgement.verdict, bad == returns.end() ? Verdict::ok : Verdict::illegal)
       << "seed " << seed << "\n"
       << lines;
@@ -446,7 +466,7 @@ void compare(std::uint64_t seed, CheckModel model, std::uint64_t keys, std::uint
     return;
   }
   EXPECT_EQ(history.operations()[*judgement.first_bad].returned, *bad) << "seed " << seed << "\n" << lines;
-  expect_core(brute, history, judgement, *bad, "seed " + std::to_string(seed) + "\n" + lines);
+  expect_core(brute, history, judgement, *first_illegal(true), "seed " + std::to_string(seed) + "\n" + lines);
 }
 
 void compare_many(CheckModel model, std::uint64_t keys, std::uint64_t histories) {

@@ -26,7 +26,7 @@ std::string shortened(std::string_view text) {
 
 // The initial value, if it is well-formed.
 std::optional<Form> initial_of(const HistoryRules& rules, Forms& forms) {
-  for (const Notation notation : {Notation::edn, Notation::json}) {
+  for (const Notation notation : {Notation::json, Notation::edn}) {  // to EDN, null is a symbol
     FormReader reader(rules.initial, notation);
     std::optional<Form> form = reader.read(forms);
     if (form && reader.at_end()) return form;
@@ -191,7 +191,10 @@ ObjectHistory::Problem ObjectHistory::complete(const Event& event, const Forms& 
   Parts parts;
   if (Problem problem = split(event, forms, parts)) return problem;
   const bool keyed = rules_.key_in_value ? parts.key != nullptr : event.key != nullptr;
-  if (keyed && key_of(parts.key, forms) != sources_[at].key) return "its key is not the one that was invoked";
+  if (keyed && key_of(parts.key, forms) != sources_[at].key) {
+    if (!rules_.key_in_value || event.type == EventType::ok) return "its key is not the one that was invoked";
+    parts.value = parts.key;  // no key and value, but a reason in two parts
+  }
   sources_[at].ended_line = event.line;
   switch (event.type) {
     case EventType::invoke: break;

@@ -1,6 +1,7 @@
 #include "harness/history/object_part.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -91,16 +92,46 @@ std::vector<bool> idle_of_key_value(const ObjectHistory& history, std::span<cons
   return idle;
 }
 
+// Open appends of values that nobody saw can only fill places, and it is all the same which: as twins they are tried in one
+// order, not in all.
+void make_unseen_appends_twins(const ObjectHistory& history, std::span<Operation> operations) {
+  std::map<std::uint64_t, bool> seen;  // by value
+  const auto is_open_append = [](const Operation& one) {
+    return one.open() && one.verb == model::log_verb::kAppend;
+  };
+  for (const Operation& operation : operations) {
+    if (is_open_append(operation)) seen[operation.input.first] = false;
+  }
+  if (seen.size() < 2) return;
+  for (const Operation& operation : operations) {
+    const bool shows = operation.verb == model::log_verb::kPrefix || operation.verb == model::log_verb::kRead;
+    if (!shows || operation.open()) continue;
+    for (const std::uint64_t value : history.seen(operation)) {
+      if (const auto found = seen.find(value); found != seen.end()) found->second = true;
+    }
+  }
+  std::optional<std::uint64_t> first;
+  for (Operation& operation : operations) {
+    if (!is_open_append(operation) || seen.at(operation.input.first)) continue;
+    if (!first) first = operation.input.first;
+    operation.input.first = *first;
+  }
+}
+
 }  // namespace
 
 std::vector<ObjectPart> parts_of(const ObjectHistory& history, bool by_key) {
   std::vector<ObjectPart> parts(by_key ? history.keys() : 1);
   for (std::uint32_t at = 0; at < history.size(); ++at) {
-    if (!history.source(at).counts) continue;
     ObjectPart& part = parts[by_key ? history.source(at).key : 0];
-    part.operations.push_back(history.operations()[at]);
-    if (by_key && history.rules().model == CheckModel::kv) part.operations.back().input.second = 0;
-    part.numbers.push_back(at);
+    Operation operation = history.operations()[at];
+    if (by_key && history.rules().model == CheckModel::kv) operation.input.second = 0;
+    if (history.source(at).counts) {
+      part.operations.push_back(operation);
+      part.numbers.push_back(at);
+    } else if (!operation.open()) {
+      part.without_effect.emplace_back(at, operation);
+    }
   }
   return parts;
 }
@@ -132,6 +163,7 @@ model::CheckResult check_part(const ObjectHistory& history, std::span<const Oper
     places.push_back(at);
   }
   if (history.rules().model == CheckModel::kv) model::find_evidence(kept);
+  if (history.rules().model == CheckModel::log) make_unseen_appends_twins(history, kept);
   const PartModel part(history, kept, by_key);
   model::CheckResult result = model::check_linearizability(part.model(), kept, options);
   if (result.offender != model::CheckResult::kNobody) result.offender = places[result.offender];

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "harness/history/object_history.h"
@@ -14,6 +15,8 @@ namespace reel::harness {
 struct ObjectPart {
   std::vector<model::Operation> operations;
   std::vector<std::uint32_t> numbers;  // of each in the history, rising
+  // Those that ended and do not count, by their numbers. Until they failed they might have taken effect.
+  std::vector<std::pair<std::uint32_t, model::Operation>> without_effect;
 };
 
 // What counts, by key, in the order of the keys' first operations; or in one part.
