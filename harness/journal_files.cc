@@ -85,7 +85,7 @@ class ShadowBoot {
 
   std::map<GroupId, journal::GroupMarks> marks() const {
     std::map<GroupId, journal::GroupMarks> marks;
-    for (const auto& [id, group] : tables_.manifest) marks[id] = {group.first, group.commit};
+    for (const auto& [id, group] : tables_.manifest) marks[id] = group.marks();
     return marks;
   }
   const journal::Stamp& stamp() const { return stamp_; }

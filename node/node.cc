@@ -152,7 +152,7 @@ void Node::continue_boot(const io::Now& now, Effects& out) {
   if (!hard_states_->recovered() || !manifest_->recovered() || !archive_->recovered()) return;
   if (!recovery_) {
     std::map<GroupId, journal::GroupMarks> marks;
-    for (const auto& [id, group] : manifest_->groups()) marks[id] = {group.first, group.commit};
+    for (const auto& [id, group] : manifest_->groups()) marks[id] = group.marks();
     recovery_.emplace(options_.journal, stamp_, std::move(marks), journal_front_);
     recovery_->start(out.disk);
     return;
@@ -702,7 +702,7 @@ void Node::keep_tables(const io::Now& now, Effects& out) {
         std::min({group->core().commit(), group->core().durable_index(), group->state().applied()});
     if (commit <= known.commit) continue;
     journal::GroupManifest next = known;
-    next.commit = commit;
+    next.raise_commit({group->core().term_at(commit), commit});
     manifest_->update(next);
   }
   manifest_->pump(out.disk);

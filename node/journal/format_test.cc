@@ -65,8 +65,8 @@ std::vector<std::byte> manifest_content() {
   std::vector<std::byte> content(kManifestHeadBytes);
   content[0] = std::byte{2};
   for (const std::uint32_t group : {1u, 2u}) {
-    const Bytes entry =
-        encode_manifest_entry({group + 20, {GroupId(group), Index(1), Index(55 + group), voters()}});
+    const Bytes entry = encode_manifest_entry(
+        {group + 20, {GroupId(group), Index(1), Index(55 + group), voters(), tag_of(Term(9))}});
     content.insert(content.end(), entry.data(), entry.data() + entry.size());
   }
   return content;
@@ -115,7 +115,7 @@ TEST(FormatGolden, OldBytesStillDecode) {
   batch->checksum = {};
   EXPECT_EQ(*batch, sample_batch());
   EXPECT_EQ(decode_record_header(undump(golden("record_header"), kRecordHeaderBytes)), sample_record());
-  const auto page = decode_page(undump(golden("manifest_page"), kSectorBytes));
+  const auto page = decode_page(undump(golden("manifest_page_version_1"), kSectorBytes));
   ASSERT_TRUE(page.has_value());
   const auto groups = decode_manifests(page->content);
   ASSERT_TRUE(groups.has_value());

@@ -138,10 +138,16 @@ struct GroupLog {
   std::vector<LogStart> starts;  // in order of file
 };
 
+// Tells a term from the 65,534 on either side of it; never 0, which says nothing.
+[[nodiscard]] constexpr std::uint16_t tag_of(Term term) {
+  return static_cast<std::uint16_t>(1 + term.value % UINT16_MAX);
+}
+
 // What the manifest says of a group, durably.
 struct GroupMarks {
-  Index first{1};  // entries before it are not needed, and may be gone
-  Index commit;    // a lower bound: what is at or below it and damaged can only be rot
+  Index first{1};                // entries before it are not needed, and may be gone
+  Index commit;                  // a lower bound: what is at or below it and damaged can only be rot
+  std::uint16_t commit_tag = 0;  // tag_of() that entry's term
 };
 
 // What to do about a directory that no node can go on with.

@@ -25,7 +25,8 @@ Bytes encode_manifest_entry(const StoredManifest& stored) {
   const Bytes configuration = raft::encode_configuration(stored.group.configuration);
   std::vector<std::byte> out(kEntryHeadBytes);
   io::store(out.data(), stored.group.group.value);
-  io::store(out.data() + 4, static_cast<std::uint32_t>(configuration.size()));
+  io::store(out.data() + 4, static_cast<std::uint16_t>(configuration.size()));
+  io::store(out.data() + 6, stored.group.commit_tag);
   io::store(out.data() + 8, stored.group.first.value);
   io::store(out.data() + 16, stored.group.commit.value);
   io::store(out.data() + 24, stored.revision);
@@ -42,7 +43,7 @@ std::optional<std::vector<StoredManifest>> decode_manifests(std::span<const std:
   GroupId before(0);
   for (std::uint32_t i = 0; i < count; ++i) {
     if (content.size() < kEntryHeadBytes) return std::nullopt;
-    const std::size_t configuration_bytes = io::load<std::uint32_t>(content.data() + 4);
+    const std::size_t configuration_bytes = io::load<std::uint16_t>(content.data() + 4);
     if (configuration_bytes > content.size() - kEntryHeadBytes) return std::nullopt;
     const auto configuration =
         raft::decode_configuration(content.subspan(kEntryHeadBytes, configuration_bytes));
@@ -50,6 +51,7 @@ std::optional<std::vector<StoredManifest>> decode_manifests(std::span<const std:
     stored.group.group = GroupId(io::load<std::uint32_t>(content.data()));
     stored.group.first = Index(io::load<std::uint64_t>(content.data() + 8));
     stored.group.commit = Index(io::load<std::uint64_t>(content.data() + 16));
+    stored.group.commit_tag = io::load<std::uint16_t>(content.data() + 6);
     stored.revision = io::load<std::uint64_t>(content.data() + 24);
     const bool sound = configuration && stored.group.group > before && stored.group.first.value > 0 &&
                        stored.revision > 0 && stored.revision < UINT64_MAX;

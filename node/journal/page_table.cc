@@ -15,13 +15,16 @@ using Code = RecoveryError::Code;
 constexpr std::uint64_t kPageMagic = magic("REELPAGE");
 constexpr std::uint64_t kPagesMax = 4096;
 
+// Version 1 has zeros where this has the tag of a term, and is read alike.
+constexpr std::uint32_t kManifestVersion = 2;
+
 }  // namespace
 
 void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out) {
   REEL_ASSERT(page.generation > 0 && page.content.size() <= kPageContentMax);
   Writer to(out);
   to.u64(kPageMagic);
-  to.u32(kFormatVersion);
+  to.u32(page.kind == PageKind::manifest ? kManifestVersion : kFormatVersion);
   to.u32(static_cast<std::uint32_t>(page.kind));
   to.u64(page.stamp.cluster.value);
   to.u64(page.stamp.node.value);
@@ -38,9 +41,12 @@ void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out) {
 }
 
 std::expected<Page, DecodeError> decode_page(std::span<const std::byte> sector) {
-  if (auto whole = check_sealed(sector, kSectorBytes, kPageMagic, kFormatVersion); !whole) {
-    return std::unexpected(whole.error());
+  auto whole = check_sealed(sector, kSectorBytes, kPageMagic, kFormatVersion);
+  if (!whole && whole.error() == DecodeError::unsupported &&
+      io::load<std::uint32_t>(sector.data() + 12) == static_cast<std::uint32_t>(PageKind::manifest)) {
+    whole = check_sealed(sector, kSectorBytes, kPageMagic, kManifestVersion);
   }
+  if (!whole) return std::unexpected(whole.error());
   Reader from(sector.first(kSectorBytes - kChecksumBytes));
   from.skip(12);
   Page page;

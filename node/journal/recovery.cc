@@ -702,7 +702,12 @@ void Recovery::Impl::build_logs() {
     if (!known || begin_at(it->second, marks.first)) {
       if (!known && marks.first > Index(1)) recovered_.groups[group].first = marks.first;
       missing = marks.first + (known ? it->second.entries.size() : 0);
-      if (marks.commit < missing) continue;
+      if (marks.commit < marks.first) continue;
+      if (marks.commit < missing) {
+        const Term term = it->second.entries[marks.commit - marks.first].term;
+        if (marks.commit_tag == 0 || marks.commit_tag == tag_of(term)) continue;
+        missing = marks.commit;  // at the latest: what stands there had been cut
+      }
     }
     return fail(Code::rot,
                 "group " + std::to_string(group.value) + ": committed entries from index " +

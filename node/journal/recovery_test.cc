@@ -95,6 +95,18 @@ std::vector<Damage> damages(const std::expected<Recovered, RecoveryError>& recov
   return damages(*recovered);
 }
 
+// Could an entry that had been cut pass for the one that was committed in its place, on a disk that has lost the cut?
+TEST(Recovery, AnEntryOfAnotherTermAtTheCommitIndexIsRefused) {
+  const TestDisk::Image image = four_batches().disk.image();
+  const Term term = boot(image)->groups.at(GroupId(1)).entries.at(2).term;
+  const auto refuses = [&](std::uint16_t tag) {
+    return Life(image, small_options(), 2, {{GroupId(1), {Index(1), Index(3), tag}}}).error.has_value();
+  };
+  EXPECT_FALSE(refuses(0));
+  EXPECT_FALSE(refuses(tag_of(term)));
+  EXPECT_TRUE(refuses(tag_of(term + 1)));
+}
+
 // Could an entry whose body never became whole be cut, although it may have been acknowledged; or be taken for one that was,
 // at a later boot, so that its group waits for it for ever (recovery.md, correction 1)?
 TEST(Recovery, AboveTheMarkABodyThatIsNotWholeIsUndecidedForGood) {

@@ -99,6 +99,15 @@ struct GroupManifest {
   Index first{1};
   Index commit;  // a lower bound, and durable on this node (Recovery relies on it)
   raft::Configuration configuration;
+  // tag_of() the term at `commit`. A disk that loses what it has confirmed may bring back an entry that had been cut from there.
+  std::uint16_t commit_tag = 0;
+
+  GroupMarks marks() const { return {first, commit, commit_tag}; }
+  void raise_commit(EntryId entry) {
+    if (entry.index <= commit) return;
+    commit = entry.index;
+    commit_tag = tag_of(entry.term);
+  }
   bool operator==(const GroupManifest&) const = default;
 };
 
