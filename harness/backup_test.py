@@ -415,6 +415,25 @@ class Backup(unittest.TestCase):
         self.assertEqual([json.loads(line)["data"].encode() for line in log], kept)
         self.assertIn(b"was restored without a majority", restored.run("status", *restored.connect()))
 
+    def test_damage_that_a_run_has_met_is_told_until_it_is_mended(self):
+        """The next night's run writes behind another file, and would succeed."""
+        original = self.cluster("original", nodes=1)
+        draw = random.Random(5)
+        for _ in range(6):
+            original.append([draw.randbytes(30_000).hex().encode() for _ in range(5)])
+        self.admin(original, "backup")
+        (small,) = self.backup.glob("segment-*")
+        data = bytearray(small.read_bytes())
+        data[5000] ^= 1
+        small.write_bytes(data)
+        for _ in range(2):
+            original.append([b"more"])
+            self.refused(f"cannot be restored: {small}", "admin", "backup", *original.connect(), "--dir", self.backup)
+        small.unlink()
+        self.admin(original, "backup")
+        self.assertEqual(self.damaged_files(), [])
+        self.assertFalse(json.loads((self.backup / "backup.json").read_text())["suspect"])
+
     def test_a_reader_came_before_the_restore(self):
         """Its group would read everything again, and nobody would be told."""
         original = self.cluster("original", nodes=1)

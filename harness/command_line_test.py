@@ -1573,7 +1573,8 @@ class Clusters(Contract):
         self.assertEqual(digest_of(directory), healthy)
         # What is cut short, or gone, is missed.
         for paths, cut in (([first], lambda path: os.truncate(path, path.stat().st_size - 1)),
-                           (list(directory.glob("snapshot-*")), Path.unlink)):
+                           (list(directory.glob("snapshot-*")), Path.unlink),
+                           (list(directory.glob("snapshot-*")), lambda path: os.truncate(path, 0))):
             whole = {path: path.read_bytes() for path in paths}
             for path in paths:
                 cut(path)

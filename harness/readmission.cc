@@ -169,30 +169,25 @@ std::string stranger_in(const NodeConfig& config, const fs::path& directory) {
                      tables->superblock->cluster.value);
 }
 
-// An operator is often root, and the node is not.
+// An operator is often root, and the node is not. Nobody else may give anything away.
 Made give_as(const fs::path& made, const struct stat& old) {
-  bool given = ::chmod(made.c_str(), old.st_mode & ALLPERMS) == 0;
-  if (old.st_uid != ::geteuid()) {
-    given = given && ::chown(made.c_str(), old.st_uid, old.st_gid) == 0;
-    std::error_code error;
-    for (fs::directory_iterator it(made, error), end; !error && it != end; it.increment(error))
-      given = given && ::lchown(it->path().c_str(), old.st_uid, old.st_gid) == 0;
-  }
+  bool given = ::chmod(made.c_str(), old.st_mode & ALLPERMS) == 0 &&
+               ::chown(made.c_str(), old.st_uid, old.st_gid) == 0;
+  std::error_code error;
+  for (fs::directory_iterator it(made, error), end; !error && it != end; it.increment(error))
+    given = given && ::lchown(it->path().c_str(), old.st_uid, old.st_gid) == 0;
   if (given) return {};
-  return std::unexpected("'" + made.string() +
-                         "' cannot be given to the node's user: run this as that user, or as root");
+  return std::unexpected("'" + made.string() + "' cannot be given to the node's user: run this as that user");
 }
 
-// With the owner and rights of `like`, if that exists.
+// By root, with the owner and rights of `like`, if that exists.
 Made make_next(const NodeConfig& config, const fs::path& directory, const Before& old, const fs::path& like) {
   struct stat status{};
   const bool known = ::stat(like.c_str(), &status) == 0;
   const Made made =
       init_directory(directory.string(), {config.cluster, config.node, old.life}, voters_of(config),
                      old.partitions, config.options.journal, journal::Past::lost);
-  // An empty one that is open to a user, as the root of a new disk may be, is not made over by that user.
-  const bool mine_to_give = known && (directory != like || ::geteuid() == 0);
-  return made && mine_to_give ? give_as(directory, status) : made;
+  return made && known && ::geteuid() == 0 ? give_as(directory, status) : made;
 }
 
 // In a thread of its own, since the caller's has an event loop. `lock`: no node runs in the old directory, or begins to, until the

@@ -222,7 +222,9 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
       log = {};
     }
   }
-  std::erase_if(snapshots, [&](const segments::Summary& one) { return !is_of_the_log(one); });
+  std::erase_if(snapshots, [&](const segments::Summary& one) {
+    return one.end.entry.index < state.base.index || !is_of_the_log(one);
+  });
   const std::uint64_t covered = state.base.index + 1 - group.first;
   log.entries.erase(log.entries.begin(), log.entries.begin() + static_cast<std::ptrdiff_t>(covered));
   state.log = std::move(log.entries);

@@ -49,6 +49,7 @@ struct BackupManifest {
   bool one_moment = false;                      // all of them end where they were at one moment
   std::vector<ReaderMark> readers;
   std::uint32_t forced_at_s = 0;  // the latest time at which no majority vouched for it; 0: never
+  bool suspect = false;           // a run has met damage, and none has found all content whole since
   bool operator==(const BackupManifest&) const = default;
 };
 

@@ -244,6 +244,7 @@ Exit backup(const BackupFlags& flags) {
   }
   if (before->manifest) {
     manifest.copied = before->manifest->copied;
+    manifest.suspect = before->manifest->suspect;
     manifest.partitions =
         std::max(manifest.partitions, before->manifest->partitions);  // survivors may know fewer
     if (flags.unsafe) manifest.readers = before->manifest->readers;   // only a leader could tell
@@ -258,7 +259,6 @@ Exit backup(const BackupFlags& flags) {
   ordered_json partitions = ordered_json::array();
   std::uint64_t transactions = 0;
   std::uint64_t bytes = 0;
-  bool met_damage = false;
   for (const auto& [group, end] : ends) {
     PartitionCopy copy(cluster, *before, client.cluster(), group, low_water[group]);
     const TxnId before_it = copy.next();
@@ -268,7 +268,7 @@ Exit backup(const BackupFlags& flags) {
     const TxnId from = std::max(before_it, copy.first());
     transactions += copy.next() - from;
     bytes += copy.written_bytes();
-    met_damage = met_damage || copy.met_damage();
+    manifest.suspect = manifest.suspect || copy.met_damage();
     partitions.push_back(
         {{"partition", group.value - 1}, {"from", from.value}, {"next_transaction", copy.next().value}});
   }
@@ -285,7 +285,9 @@ Exit backup(const BackupFlags& flags) {
     fmt::print("{} new transactions of {} partitions, {} bytes written; {}\n", transactions, ends.size(),
                bytes, sentence_of(manifest.one_moment));
   }
-  refuse_what_cannot_be_restored(flags.directory, met_damage);
+  refuse_what_cannot_be_restored(flags.directory, manifest.suspect);
+  if (!std::exchange(manifest.suspect, false)) return Exit::ok;
+  if (const auto written = write_manifest(flags.directory, manifest); !written) refuse(written.error());
   return Exit::ok;
 }
 

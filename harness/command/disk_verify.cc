@@ -8,6 +8,7 @@
 #include "harness/command/command.h"
 #include "harness/journal_files.h"
 #include "harness/sealed_files.h"
+#include "node/segments/file_check.h"
 
 namespace reel::harness {
 namespace {
@@ -92,7 +93,7 @@ ordered_json json_of(const Finding& finding) {
   return json;
 }
 
-// A log that does not begin with its first entry needs a state to go on from. By names alone, since a running node replaces them.
+// A log that does not begin with its first entry needs a state to go on from. By names and sizes alone, since a running node replaces them.
 std::vector<SealedFinding> missing_states(const std::string& directory) {
   const auto tables = read_tables(directory);
   if (!tables) return {};
@@ -101,7 +102,9 @@ std::vector<SealedFinding> missing_states(const std::string& directory) {
   for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
        it.increment(error)) {
     const auto name = segments::name_from(it->path().filename().string());
-    if (name && name->kind == FileKind::snapshot)
+    std::error_code gone;
+    const bool is_cut = !segments::is_size_of_a_file(it->file_size(gone)) && !gone;
+    if (name && name->kind == FileKind::snapshot && !is_cut)
       saved[name->group] = std::max(saved[name->group], name->index);
   }
   std::vector<SealedFinding> missing;
