@@ -1,6 +1,7 @@
 #include "model/transactions.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -91,12 +92,15 @@ std::expected<TransactionReport, std::string> check_transactions(std::span<const
   TransactionReport report;
   report.counted = dependencies.counted();
   report.dependencies = dependencies.graph().dependencies();
-  report.anomalies = std::move(dependencies.anomalies());
+  const std::vector<AnomalyReport>& plain = dependencies.anomalies();
+  const auto is_of_versions = [](const AnomalyReport& each) {
+    return each.anomaly >= Anomaly::cyclic_versions;
+  };
+  std::ranges::remove_copy_if(plain, std::back_inserter(report.anomalies), is_of_versions);
   Cycles cycles = dependencies.graph().find_cycles(options.steps_max);
   for (const Cycle& cycle : cycles.found) report.anomalies.push_back(report_of(cycle, dependencies));
   // Mostly a cycle of transactions tells the same, and better.
-  std::ranges::stable_partition(
-      report.anomalies, [](const AnomalyReport& each) { return each.anomaly < Anomaly::cyclic_versions; });
+  std::ranges::copy_if(plain, std::back_inserter(report.anomalies), is_of_versions);
   for (const AnomalyReport& each : report.anomalies) report.found |= set_of(each.anomaly);
   report.undecided = cycles.undecided;
   if (options.type == DataType::list && report.found == 0) {

@@ -92,7 +92,7 @@ BadEnd first_bad_end(const ObjectHistory& history, const ObjectPart& part, const
       if (operation.call <= end.time && operation.returned > end.time) operations.push_back(operation);
     }
     if (operations.size() == part.operations.size()) return false;
-    std::ranges::stable_sort(operations, {}, &Operation::call);
+    std::ranges::sort(operations, {}, &Operation::call);
     const model::CheckOptions check{.steps_max = options.steps_max, .witness = false};
     return check_part(history, cut(operations, end.time), options.by_key, check).verdict != Verdict::illegal;
   };
