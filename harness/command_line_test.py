@@ -1349,8 +1349,9 @@ class Histories(Contract):
     def test_what_was_not_understood_does_not_pass(self):
         """With every line skipped, nothing is left that could be illegal."""
         jsonl, _, _, log = (path.read_text() for path in self.formats(self.STALE))
-        for text in ("", "hello world", log.replace("\t", " ")):
+        for text in ("", "hello world", log.replace("\t", "|")):
             self.refused(USAGE, ["has no event of a client"], "check", "--model", "register", self.write("none", [text]))
+        self.assertIn("illegal", self.check(FINDING, "--model", "register", self.write("pasted", [log.expandtabs()])))
         named = self.write("named.jsonl", [jsonl.replace('"process": 2', '"process": "c2"')])
         self.refused(USAGE, ["named.jsonl:5: ", "must be a number"], "check", "--model", "register", named)
         self.assertIn("illegal", self.check(FINDING, "--model", "register", "-", input=("\ufeff" + jsonl).encode()))

@@ -3,8 +3,7 @@
 // Formats:
 //   jsonl   an object a line: {"process": 0, "type": "invoke", "f": "write", "key": "x", "value": 1}. `type` is invoke, ok, fail
 //           (it did not happen) or info (nobody knows); `key`, `value` and, for a log, `id` are given where they mean something.
-//           A failure
-//           with an `error` is no evidence. Everything else is ignored. Empty lines are skipped.
+//           A failure with an `error` is no evidence. Everything else is ignored. Empty lines are skipped.
 //   edn     the same as maps, which is what Jepsen stores: one behind the other, or in one vector or list.
 //   jepsen-log  the lines that Jepsen prints: anything, then process, type, f and value divided by tabs, or by the spaces that
 //           a terminal has made of them. Other lines are no events.
