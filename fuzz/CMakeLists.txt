@@ -12,16 +12,20 @@ function(reel_property name)
   reel_test(${name} ${ARG_UNPARSED_ARGUMENTS} TIMEOUT ${ARG_TIMEOUT} LIBS ${ARG_LIBS} rapidcheck)
 endfunction()
 
-# reel_fuzzer(NAME LIBS lib...): targets/NAME.cc, run by run_fuzzers on corpus/NAME.
+# reel_fuzzer(NAME LIBS lib...): targets/NAME.cc, run by run_fuzzers on corpus/NAME. Without libFuzzer that corpus is a test.
 function(reel_fuzzer name)
-  if(NOT REEL_FUZZERS)
-    return()
-  endif()
   cmake_parse_arguments(ARG "" "" "LIBS" ${ARGN})
-  add_executable(fuzz_${name} targets/${name}.cc)
-  target_link_libraries(fuzz_${name} PRIVATE ${ARG_LIBS})
-  target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
-  add_dependencies(fuzzers fuzz_${name})
+  if(REEL_FUZZERS)
+    add_executable(fuzz_${name} targets/${name}.cc)
+    target_link_libraries(fuzz_${name} PRIVATE ${ARG_LIBS})
+    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
+    add_dependencies(fuzzers fuzz_${name})
+  elseif(REEL_TESTS)
+    add_executable(corpus_${name} targets/${name}.cc)
+    target_compile_options(corpus_${name} PRIVATE -O0)  # it runs for a moment
+    target_link_libraries(corpus_${name} PRIVATE reel_replay_corpus ${ARG_LIBS})
+    add_test(NAME corpus_${name} COMMAND corpus_${name} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
+  endif()
 endfunction()
 
 if(REEL_TESTS)
@@ -29,6 +33,8 @@ if(REEL_TESTS)
 endif()
 if(REEL_FUZZERS)
   add_custom_target(fuzzers)
+elseif(REEL_TESTS)
+  add_library(reel_replay_corpus OBJECT replay_corpus.cc)
 endif()
 
 # Each part of the tree adds its own lines below.

@@ -1,5 +1,5 @@
 // Superblock, hard states and manifest are pages that a disk gives back. Whatever the bytes: a DecodeError, or a page
-// within its bounds that encodes to the same bytes again.
+// within its bounds that encodes to the same bytes again; a manifest of version 1 to the same as version 2.
 //
 // input: bit 7 of byte 0 leaves the checksum as it is; the rest is the page's start, filled with zeros.
 #include <algorithm>
@@ -21,6 +21,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   REEL_CHECK(page->content.size() <= kPageContentMax && page->generation > 0);
   std::array<std::byte, kSectorBytes> again{};
   encode_page(*page, again);
+  constexpr std::size_t kVersionAt = 8;
+  if (page->kind == PageKind::manifest && sector[kVersionAt] == std::byte{1}) {
+    sector[kVersionAt] = std::byte{2};
+    seal_sector(sector);
+  }
   REEL_CHECK(again == sector);
   return 0;
 }
