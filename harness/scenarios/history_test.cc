@@ -112,6 +112,31 @@ TEST(Scenarios, WhoLosesTheManifestBehindASnapshotRefusesToStart) {
   });
 }
 
+// The other way round: it keeps the manifest, and loses the cut of the log that came before. What had been cut stands at the commit
+// index again, and could be applied.
+TEST(Scenarios, WhoLosesACutBelowItsCommitIndexRefusesToStart) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed});
+    expect_run(cluster, [&](Client& client) {
+      commit(client, "first");
+      const std::uint32_t deposed = cluster.leader();
+      cluster.cut_from_peers(deposed);
+      ASSERT_FALSE(client.append({.data = "cut"}, 0, io::milliseconds(50)).has_value());
+      cluster.copy_disk(deposed);
+      (void)next_leader(cluster, client, deposed);
+      cluster.heal();
+      client.sleep(io::seconds(5));  // the manifest is written now and then
+      ASSERT_EQ(cluster.seen("raft.truncated"), 1u);
+      cluster.restore_file(deposed, "journal-0000000000000001");
+      cluster.restart(deposed);
+      client.sleep(io::seconds(1));
+      EXPECT_STREQ(harness::verdict_of_stop(cluster.stopped(deposed)), "node.stopped_by.damage")
+          << cluster.stopped(deposed);
+      EXPECT_EQ(times(client, "cut"), 0u);
+    });
+  });
+}
+
 // Whoever was restarted while it was brought up began from the beginning each time, and never came to an end if the state was large.
 TEST(Scenarios, WhoCrashesWhileItIsBroughtUpGoesOn) {
   for_seeds([](std::uint64_t seed) {
