@@ -10,11 +10,18 @@ namespace {
 
 // Of time with a backlog: long enough to span several entries on a slow disk.
 constexpr io::Duration kWindow = io::milliseconds(50);
+constexpr std::uint64_t kWindowsPerSecond = io::seconds(1).ns / kWindow.ns;
 // A standstill of this many windows says no more than one of any more.
 constexpr std::int64_t kWindowsMax = 32;
 // How far ahead appointments are made, in delay targets.
 constexpr std::int64_t kAppointmentsMax = 4;
 constexpr std::uint64_t kRateMax = std::uint64_t{1} << 40;
+
+// Until it is measured: what lets bytes_min wait.
+std::uint64_t assumed_rate(const AdmissionOptions& options) {
+  const auto target_us = static_cast<std::uint64_t>(options.delay_target.ns / 1000);
+  return std::max<std::uint64_t>(options.bytes_min * 1'000'000 / std::max<std::uint64_t>(target_us, 1), 1);
+}
 
 }  // namespace
 
@@ -23,9 +30,7 @@ Admission::Admission(const AdmissionOptions& options) : options_(options) {
   REEL_ASSERT(options.bytes_min <= options.bytes_max);
   REEL_ASSERT(options.delay_target.ns > 0 && options.delay_target <= io::seconds(60));
   REEL_ASSERT(options.retry_min.ns > 0 && options.retry_min <= options.retry_max);
-  // Until it is measured: what lets bytes_min wait.
-  const auto target_us = static_cast<std::uint64_t>(options.delay_target.ns / 1000);
-  rate_ = std::max<std::uint64_t>(options.bytes_min * 1'000'000 / std::max<std::uint64_t>(target_us, 1), 1);
+  rate_ = assumed_rate(options);
 }
 
 void Admission::limit(std::uint64_t bytes) { memory_bytes_ = bytes; }
@@ -82,6 +87,9 @@ void Admission::release(const SessionId& session, std::uint64_t block_bytes, io:
   bytes_ -= cost;
   --calls_;
   drained_ += cost;
+  // A queue that runs empty at once may take minutes to fill a window, and until then a rate that a standstill has left would
+  // keep clients away from it. Part of a window is no measurement, though: it never raises the limit.
+  if (calls_ == 0) rate_ = std::max(rate_, std::min(assumed_rate(options_), drained_ * kWindowsPerSecond));
   REEL_ASSERT((calls_ == 0) == (bytes_ == 0) && (calls_ == 0) == sessions_.empty());
 }
 

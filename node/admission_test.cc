@@ -171,6 +171,33 @@ TEST(Admission, ClosesWhileNothingDrainsAndOpensAgain) {
   EXPECT_GE(admission.limit(), 600'000u);
 }
 
+// A queue that drains at once is hardly ever measured: its clients would be sent away for as long as if it still stood.
+TEST(Admission, ForgetsAStandstillThoughNothingWaitsAfterIt) {
+  AdmissionOptions options = small_queues();
+  options.calls_max = 4;
+  const auto told_after = [&](std::int64_t standstill_ms) {
+    Admission admission(options);
+    EXPECT_FALSE(admission.refuses(session(1), kBlock, at(0)));
+    admission.release(session(1), kBlock, at(standstill_ms));
+    std::optional<io::Duration> retry;
+    for (std::int64_t second = 61; second < 66; ++second) {
+      for (std::uint64_t i = 0; i < 5; ++i) retry = admission.refuses(session(i), kBlock, at(1000 * second));
+      for (std::uint64_t i = 0; i < 4; ++i) admission.release(session(i), kBlock, at(1000 * second));
+    }
+    return retry.value().ns;
+  };
+  EXPECT_EQ(told_after(60'000), told_after(0));
+}
+
+// One large call that found a slow disk idle could pass for a fast disk, and open the door wide.
+TEST(Admission, PartOfAWindowRaisesNoLimit) {
+  Admission admission(small_queues());
+  const std::uint64_t before = admission.limit();
+  ASSERT_FALSE(admission.refuses(session(1), 1u << 20, at(0)));
+  admission.release(session(1), 1u << 20, at(1));
+  EXPECT_EQ(admission.limit(), before);
+}
+
 // Refused clients that all come back at once would be refused again, all but a few.
 TEST(Admission, TellsEachRefusedCallATimeOfItsOwn) {
   Queue queue(small_queues(), 1'000'000);
