@@ -4,23 +4,28 @@ find_package(fmt REQUIRED)
 find_package(nlohmann_json REQUIRED)
 
 # What a node's disk holds before its first start.
-add_library(reel_provision STATIC provision.cc)
+add_library(reel_provision STATIC disk/provision.cc)
 target_link_libraries(reel_provision PUBLIC reel_journal)
 # One run, whatever is done to it, and what is told of it: everything that needs no real world.
-add_library(reel_simulation STATIC bank_client.cc bank_operation.cc byte_streams.cc child_process.cc client_history.cc
-                                   cuts.cc disk_survey.cc exploration.cc forgetting.cc later_version.cc group_client.cc insistent_caller.cc inspection.cc
-                                   last_words.cc list_client.cc lock_client.cc log_client.cc mischief.cc moments.cc
-                                   noticed.cc oracles.cc overload_client.cc programs.cc view_client.cc query_client.cc recording.cc
-                                   rolling_upgrade.cc rpc_machine.cc shape.cc shrink.cc simulated_machine.cc simulated_node.cc
-                                   simulation.cc simulation_clients.cc situations.cc space_time.cc step_command.cc stopping.cc
-                                   time_travel.cc trace_difference.cc trial.cc)
+add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulation/workloads/bank_operation.cc
+            simulation/byte_streams.cc process/child_process.cc simulation/workloads/client_history.cc simulation/cuts.cc
+            simulation/disk_survey.cc replay/exploration.cc simulation/forgetting.cc simulation/later_version.cc
+            simulation/workloads/group_client.cc simulation/workloads/insistent_caller.cc replay/inspection.cc
+            process/last_words.cc simulation/workloads/list_client.cc simulation/workloads/lock_client.cc
+            simulation/workloads/log_client.cc simulation/mischief.cc simulation/moments.cc simulation/noticed.cc
+            simulation/oracles.cc simulation/workloads/overload_client.cc simulation/workloads/programs.cc
+            simulation/workloads/view_client.cc simulation/workloads/query_client.cc replay/recording.cc
+            simulation/rolling_upgrade.cc simulation/rpc_machine.cc simulation/shape.cc replay/shrink.cc
+            simulation/simulated_machine.cc simulation/simulated_node.cc simulation/simulation.cc
+            simulation/simulation_clients.cc simulation/situations.cc replay/space_time.cc replay/step_command.cc
+            simulation/stopping.cc replay/time_travel.cc replay/trace_difference.cc replay/trial.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
                       PRIVATE reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.
 add_library(reel_campaign STATIC campaign/campaign.cc campaign/campaign_file.cc campaign/campaign_report.cc
                                  campaign/determinism.cc campaign/run_record.cc campaign/search.cc campaign/workers.cc)
 target_link_libraries(reel_campaign PUBLIC reel_simulation PRIVATE fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
-add_library(reel_refusal STATIC progress.cc refusal.cc)
+add_library(reel_refusal STATIC process/progress.cc process/refusal.cc)
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
                                             command/simulation_flags.cc command/trace.cc)
@@ -34,11 +39,12 @@ target_link_libraries(reel_history PUBLIC reel_checkers PRIVATE Threads::Threads
 reel_test(harness_history_test history/events_test.cc history/judge_test.cc LIBS reel_history)
 add_executable(reel-sim simulator_main.cc)
 target_link_libraries(reel-sim PRIVATE reel_allocator reel_simulation_commands)
-reel_test(harness_simulation_test campaign/campaign_test.cc client_history_test.cc command/simulation_flags_test.cc
-                                  cuts_test.cc disk_survey_test.cc exploration_test.cc noticed_test.cc provision_test.cc shape_test.cc shrink_test.cc
-                                  simulation_test.cc situations_test.cc space_time_test.cc time_travel_test.cc
-                                  trace_difference_test.cc LIBS reel_simulation_commands)
-reel_test(harness_refinement_test refinement_test.cc LIBS reel_simulation)
+reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads/client_history_test.cc
+          command/simulation_flags_test.cc simulation/cuts_test.cc simulation/disk_survey_test.cc replay/exploration_test.cc
+          simulation/noticed_test.cc disk/provision_test.cc simulation/shape_test.cc replay/shrink_test.cc
+          simulation/simulation_test.cc simulation/situations_test.cc replay/space_time_test.cc replay/time_travel_test.cc
+          replay/trace_difference_test.cc LIBS reel_simulation_commands)
+reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)
 reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc LIBS reel_messages)
 reel_test(simulated_ports_test conformance/disk_conformance_test.cc conformance/port_contract.cc
                                conformance/simulated_ports_test.cc LIBS reel_sim reel_wire)
@@ -57,12 +63,14 @@ endif()
 
 if(REEL_REAL)
   # The simulated rooms' code in the real world: nodes, clients, and the program `reel`.
-  add_library(reel_node_config STATIC node_config.cc random_bits.cc)
+  add_library(reel_node_config STATIC real/node_config.cc process/random_bits.cc)
   target_link_libraries(reel_node_config PUBLIC reel_refusal reel_node)
-  add_library(reel_real_node STATIC cluster_survey.cc node_recorder.cc real_client.cc real_node.cc shadow_disk.cc)
+  add_library(reel_real_node STATIC real/cluster_survey.cc real/node_recorder.cc real/real_client.cc real/real_node.cc
+              disk/shadow_disk.cc)
   target_link_libraries(reel_real_node PUBLIC reel_client reel_node_config reel_provision reel_rpc reel_real_disk
                                        PRIVATE fmt::fmt)
-  add_library(reel_real_programs STATIC cluster_directory.cc insistent_call.cc metrics.cc rehearsal.cc session_text.cc)
+  add_library(reel_real_programs STATIC real/cluster_directory.cc real/insistent_call.cc real/metrics.cc disk/rehearsal.cc
+              command/session_text.cc)
   target_link_libraries(reel_real_programs PUBLIC reel_real_node reel_simulation_commands)
   # The client library as programs use it: its public headers are below client/reel.
   add_library(reel_facade STATIC client/async_client.cc client/client.cc)
@@ -75,11 +83,12 @@ if(REEL_REAL)
                                 bench/open_load.cc bench/process.cc bench/session_load.cc bench/sim_costs.cc bench/stretch.cc)
   target_link_libraries(reel_bench PUBLIC reel_real_programs reel_history PRIVATE reel_sealed_files)
   add_executable(reel main.cc command/admin.cc command/admin_backup.cc command/admin_group.cc command/admin_partition.cc
-                      command/admin_restore.cc command/admin_retention.cc command/append.cc
-                      command/bench.cc command/bench_catch_up.cc command/bench_check.cc command/bench_contention.cc command/bench_feed.cc
-                      command/bench_history.cc command/bench_mend.cc command/bench_overload.cc command/bench_sessions.cc command/check.cc command/disk.cc command/disk_dump.cc command/disk_repair.cc command/disk_verify.cc command/feed.cc command/feed_group.cc
-                      command/feed_output.cc command/lookup.cc command/node.cc command/node_readmit.cc command/resolve.cc
-                      command/status.cc command/submit.cc command/up.cc)
+                 command/admin_restore.cc command/admin_retention.cc command/append.cc command/bench.cc
+                 command/bench_catch_up.cc command/bench_check.cc command/bench_contention.cc command/bench_feed.cc
+                 command/bench_history.cc command/bench_mend.cc command/bench_overload.cc command/bench_sessions.cc
+                 command/check.cc command/disk.cc command/disk_dump.cc command/disk_repair.cc command/disk_verify.cc
+                 command/feed.cc command/feed_group.cc command/feed_output.cc command/lookup.cc command/node.cc
+                 command/node_readmit.cc command/resolve.cc command/status.cc command/submit.cc command/up.cc)
   target_link_libraries(reel PRIVATE reel_allocator reel_backup reel_serving reel_submission_line reel_history reel_bench reel_real_programs nlohmann_json::nlohmann_json)
   # Its nodes call it in place of io::checksum(span) and of liburing.
   set(checksum_symbol _ZN4reel2io8checksumESt4spanIKSt4byteLm18446744073709551615EE)
@@ -87,11 +96,11 @@ if(REEL_REAL)
   target_compile_definitions(integrity_benchmark PRIVATE REEL_CHECKSUM_SYMBOL="${checksum_symbol}")
   target_link_options(integrity_benchmark PRIVATE LINKER:--wrap=${checksum_symbol} LINKER:--wrap=io_uring_submit)
   target_link_libraries(integrity_benchmark PRIVATE reel_allocator reel_serving reel_bench nlohmann_json::nlohmann_json)
-  add_library(reel_sealed_files STATIC journal_files.cc lost_entries.cc sealed_files.cc sealed_repair.cc
-                                       stored_transactions.cc)
+  add_library(reel_sealed_files STATIC disk/journal_files.cc disk/lost_entries.cc disk/sealed_files.cc disk/sealed_repair.cc
+                                       disk/stored_transactions.cc)
   target_link_libraries(reel_sealed_files PUBLIC reel_segments reel_real_node)
   # Nodes in programs of their own; the public header is below serving/reel.
-  add_library(reel_serving STATIC readmission.cc serve_node.cc serving/node.cc)
+  add_library(reel_serving STATIC serving/readmission.cc serving/serve_node.cc serving/node.cc)
   target_include_directories(reel_serving PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/serving>
                                                  $<INSTALL_INTERFACE:include/reel-node>)
   target_link_libraries(reel_serving PUBLIC reel_sealed_files PRIVATE fmt::fmt)
@@ -100,11 +109,12 @@ if(REEL_REAL)
                                   backup/partition_restore.cc backup/questions.cc backup/reader.cc backup/restore_stream.cc
                                   backup/writer.cc)
   target_link_libraries(reel_backup PUBLIC reel_sealed_files reel_real_programs PRIVATE nlohmann_json::nlohmann_json)
-  add_library(reel_submission_line STATIC submission_line.cc)
+  add_library(reel_submission_line STATIC command/submission_line.cc)
   target_link_libraries(reel_submission_line PUBLIC reel_log reel_refusal PRIVATE nlohmann_json::nlohmann_json)
   reel_test(harness_real_test backup/late_beginning_test.cc bench/histogram_test.cc client/client_test.cc
-                              journal_files_test.cc metrics_test.cc node_config_test.cc sealed_files_test.cc session_text_test.cc
-                              submission_line_test.cc LIBS reel_backup reel_bench reel_facade reel_submission_line)
+            disk/journal_files_test.cc real/metrics_test.cc real/node_config_test.cc disk/sealed_files_test.cc
+            command/session_text_test.cc command/submission_line_test.cc LIBS reel_backup reel_bench reel_facade
+            reel_submission_line)
   # One list of rules for each port, on the simulated and on the real world.
   reel_test(real_ports_test conformance/port_contract.cc conformance/real_ports_test.cc LIBS reel_rpc reel_real_disk reel_wire)
 
@@ -112,20 +122,20 @@ if(REEL_REAL)
   if(REEL_TESTS)
     find_package(Python3 REQUIRED COMPONENTS Interpreter)
     foreach(test backup bench command_line durability torture)
-      add_test(NAME ${test} COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/${test}_test.py
+      add_test(NAME ${test} COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/end_to_end/${test}_test.py
                                     --reel $<TARGET_FILE:reel>)
       set_tests_properties(${test} PROPERTIES LABELS real TIMEOUT 900)
     endforeach()
     # The library fails in place of a disk. It is loaded into programs that know nothing of it, sanitizers included.
-    add_library(bad_disk MODULE bad_disk_for_tests.cc)
+    add_library(bad_disk MODULE end_to_end/bad_disk_for_tests.cc)
     target_link_libraries(bad_disk PRIVATE ${CMAKE_DL_LIBS})
     target_compile_options(bad_disk PRIVATE -fno-sanitize=all)
     target_link_options(bad_disk PRIVATE -fno-sanitize=all)
-    add_test(NAME bad_days COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/bad_days_test.py
+    add_test(NAME bad_days COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/end_to_end/bad_days_test.py
                                    --reel $<TARGET_FILE:reel> --bad-disk $<TARGET_FILE:bad_disk>)
     set_tests_properties(bad_days PROPERTIES LABELS real TIMEOUT 900)
     # Installs what was built, and builds the examples as a project of their own.
-    add_test(NAME client_library COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/client_library_test.py
+    add_test(NAME client_library COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/end_to_end/client_library_test.py
                                          --reel $<TARGET_FILE:reel> --build ${CMAKE_BINARY_DIR})
     set_tests_properties(client_library PROPERTIES LABELS real TIMEOUT 900)
   endif()

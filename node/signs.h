@@ -1,5 +1,5 @@
 // Signs of trouble: what one step of a core met that a healthy world does not show. A campaign counts a fault as
-// *noticed* when the code under test took such a branch (harness/noticed.h), so a sign is read off the core's own
+// *noticed* when the code under test took such a branch (harness/simulation/noticed.h), so a sign is read off the core's own
 // state before and after its step, never off the injector. Only built when somebody listens (Effects::wants_notes).
 #pragma once
 

@@ -175,7 +175,8 @@ TEST(Faults, EveryKindFiresInItsIntervalOnly) {
     const auto kind = static_cast<FaultKind>(i);
     if (is_of_disks(kind)) continue;                    // below
     if (kind == FaultKind::client_duplicate) continue;  // network_test.cc: nobody calls here
-    if (kind == FaultKind::node_upgrade) continue;      // harness/noticed_test.cc: needs files with a version
+    if (kind == FaultKind::node_upgrade)
+      continue;  // harness/simulation/noticed_test.cc: needs files with a version
     FaultPlan plan = plan_of(program_of(kind, 200, 2000));
     FaultProgram& program = plan.programs.front();
     if (kind == FaultKind::net_partition || kind == FaultKind::net_partition_oneway) {

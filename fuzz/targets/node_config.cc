@@ -2,14 +2,14 @@
 // refused with one line, or values within their documented bounds.
 //
 // input: byte 0 even: the rest is a configuration; odd: a token file.
-#include "harness/node_config.h"
+#include "harness/real/node_config.h"
 
 #include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
 
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
 #include "io/ports/assert.h"
 
 namespace {

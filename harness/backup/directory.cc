@@ -13,7 +13,7 @@
 #include <nlohmann/json.hpp>
 #include <span>
 
-#include "harness/sealed_repair.h"
+#include "harness/disk/sealed_repair.h"
 #include "harness/shallow_json.h"
 #include "node/cluster/commands.h"
 

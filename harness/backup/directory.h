@@ -23,7 +23,7 @@
 #include <string>
 #include <vector>
 
-#include "harness/sealed_files.h"
+#include "harness/disk/sealed_files.h"
 
 namespace reel::harness {
 

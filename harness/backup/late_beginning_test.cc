@@ -6,7 +6,7 @@
 
 #include "harness/backup/reader.h"
 #include "harness/backup/writer.h"
-#include "harness/image_directory_for_tests.h"
+#include "harness/disk/image_directory_for_tests.h"
 #include "node/log/record.h"
 
 namespace reel::harness {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "harness/backup/questions.h"
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
 #include "io/wire/codec.h"
 #include "node/commit_pause.h"
 

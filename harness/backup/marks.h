@@ -12,7 +12,7 @@
 #include <set>
 
 #include "harness/backup/one_moment.h"
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 #include "node/client/question.h"
 
 namespace reel::harness {

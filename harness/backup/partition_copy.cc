@@ -4,8 +4,8 @@
 #include <chrono>
 
 #include "harness/backup/reader.h"
-#include "harness/progress.h"
-#include "harness/refusal.h"
+#include "harness/process/progress.h"
+#include "harness/process/refusal.h"
 #include "io/real/clock.h"
 
 namespace reel::harness {

@@ -1,8 +1,8 @@
 #include "harness/backup/partition_restore.h"
 
 #include "harness/backup/restore_stream.h"
-#include "harness/progress.h"
-#include "harness/refusal.h"
+#include "harness/process/progress.h"
+#include "harness/process/refusal.h"
 #include "node/log/record.h"
 
 namespace reel::harness {

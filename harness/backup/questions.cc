@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
 
 namespace reel::harness {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "harness/insistent_call.h"
+#include "harness/real/insistent_call.h"
 
 namespace reel::harness {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "harness/backup/questions.h"
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
 #include "io/wire/codec.h"
 
 namespace reel::harness {

@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 #include "node/client_message.h"
 
 namespace reel::harness {

@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "harness/bench/local_cluster.h"
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 
 namespace reel::harness {
 

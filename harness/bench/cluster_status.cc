@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "harness/command/command.h"
+#include "harness/process/refusal.h"
 #include "io/wire/codec.h"
 #include "node/client/driver.h"
 

@@ -4,7 +4,7 @@
 #include <functional>
 #include <vector>
 
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 #include "node/client_message.h"
 
 namespace reel::harness {

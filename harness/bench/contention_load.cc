@@ -4,8 +4,8 @@
 #include <cmath>
 
 #include "harness/bench/interval.h"
-#include "harness/random_bits.h"
-#include "harness/refusal.h"
+#include "harness/process/random_bits.h"
+#include "harness/process/refusal.h"
 #include "io/real/clock.h"
 #include "io/wire/codec.h"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "harness/bench/histogram.h"
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 #include "node/client/driver.h"
 
 namespace reel::harness {

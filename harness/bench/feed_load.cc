@@ -1,7 +1,7 @@
 #include "harness/bench/feed_load.h"
 
 #include "harness/bench/interval.h"
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
 #include "io/real/clock.h"
 #include "io/wire/codec.h"
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 #include "node/client/driver.h"
 
 namespace reel::harness {

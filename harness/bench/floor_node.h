@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "harness/real_node.h"
+#include "harness/real/real_node.h"
 #include "node/client_message.h"
 #include "node/disk_queue.h"
 #include "node/journal/journal.h"

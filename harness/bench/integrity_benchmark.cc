@@ -18,8 +18,8 @@
 #include "harness/bench/local_cluster.h"
 #include "harness/command/bench_flags.h"
 #include "harness/command/command.h"
-#include "harness/progress.h"
-#include "harness/serve_node.h"
+#include "harness/process/progress.h"
+#include "harness/serving/serve_node.h"
 #include "io/real/clock.h"
 
 namespace reel::harness {

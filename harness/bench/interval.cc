@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
 #include "io/real/clock.h"
 
 namespace reel::harness {

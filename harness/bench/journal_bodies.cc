@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <array>
 
-#include "harness/journal_files.h"
-#include "harness/open_file.h"
-#include "harness/refusal.h"
+#include "harness/disk/journal_files.h"
+#include "harness/disk/open_file.h"
+#include "harness/process/refusal.h"
 
 namespace reel::harness {
 

@@ -1,7 +1,7 @@
 #include "harness/bench/load.h"
 
-#include "harness/command/command.h"
-#include "harness/random_bits.h"
+#include "harness/process/random_bits.h"
+#include "harness/process/refusal.h"
 #include "io/real/clock.h"
 #include "io/wire/codec.h"
 

@@ -15,10 +15,10 @@
 
 #include "harness/bench/cluster_status.h"
 #include "harness/bench/figures.h"
-#include "harness/cluster_directory.h"
-#include "harness/command/command.h"
-#include "harness/node_config.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
+#include "harness/process/refusal.h"
+#include "harness/real/cluster_directory.h"
+#include "harness/real/node_config.h"
 #include "io/real/clock.h"
 
 namespace reel::harness {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "harness/bench/process.h"
-#include "harness/node_config.h"
-#include "harness/real_client.h"
+#include "harness/real/node_config.h"
+#include "harness/real/real_client.h"
 #include "io/real/event_loop.h"
 #include "node/client_message.h"
 

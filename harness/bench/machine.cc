@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "harness/bench/histogram.h"
-#include "harness/command/command.h"
+#include "harness/process/refusal.h"
 #include "io/ports/bytes.h"
 #include "io/ports/checksum.h"
 #include "io/real/clock.h"

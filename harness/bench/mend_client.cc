@@ -1,7 +1,7 @@
 #include "harness/bench/mend_client.h"
 
-#include "harness/random_bits.h"
-#include "harness/refusal.h"
+#include "harness/process/random_bits.h"
+#include "harness/process/refusal.h"
 #include "io/real/clock.h"
 #include "io/wire/codec.h"
 

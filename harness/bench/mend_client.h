@@ -9,7 +9,7 @@
 
 #include "harness/bench/histogram.h"
 #include "harness/bench/load_data.h"
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 #include "node/client/driver.h"
 
 namespace reel::harness {

@@ -12,7 +12,7 @@
 #include <fstream>
 #include <utility>
 
-#include "harness/command/command.h"
+#include "harness/process/refusal.h"
 
 namespace reel::harness {
 namespace {

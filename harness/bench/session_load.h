@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "harness/bench/histogram.h"
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 #include "node/client/appender.h"
 
 namespace reel::harness {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "harness/bench/process.h"
-#include "harness/recording.h"
-#include "harness/simulation.h"
+#include "harness/replay/recording.h"
+#include "harness/simulation/simulation.h"
 #include "io/ports/assert.h"
 #include "sim/trace.h"
 

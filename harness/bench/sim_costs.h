@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "harness/shape.h"
+#include "harness/simulation/shape.h"
 
 namespace reel::harness {
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "harness/progress.h"
+#include "harness/process/progress.h"
 
 namespace reel::harness {
 namespace {

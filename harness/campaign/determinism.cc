@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "harness/inspection.h"
-#include "harness/recording.h"
+#include "harness/replay/inspection.h"
+#include "harness/replay/recording.h"
 
 namespace reel::harness {
 namespace {

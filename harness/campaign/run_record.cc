@@ -4,8 +4,8 @@
 #include <charconv>
 #include <nlohmann/json.hpp>
 
+#include "harness/replay/trial.h"
 #include "harness/shallow_json.h"
-#include "harness/trial.h"
 
 namespace reel::harness {
 namespace {

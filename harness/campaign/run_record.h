@@ -14,7 +14,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "harness/simulation.h"
+#include "harness/simulation/simulation.h"
 #include "sim/fault_kind.h"
 
 namespace reel::harness {

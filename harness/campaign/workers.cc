@@ -12,9 +12,9 @@
 #include <sstream>
 
 #include "harness/campaign/determinism.h"
-#include "harness/child_process.h"
-#include "harness/last_words.h"
-#include "harness/recording.h"
+#include "harness/process/child_process.h"
+#include "harness/process/last_words.h"
+#include "harness/replay/recording.h"
 #include "io/ports/assert.h"
 
 namespace reel::harness {

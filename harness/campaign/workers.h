@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "harness/campaign/run_record.h"
+#include "harness/replay/trial.h"
 
 namespace reel::harness {
 
@@ -26,7 +27,7 @@ struct Job {
 
 struct WorkerLimits {
   std::uint32_t jobs = 1;
-  std::uint32_t cpu_seconds_max = 300;  // of a run; what takes longer counts as dead
+  std::uint32_t cpu_seconds_max = kRunCpuSecondsMax;
 };
 
 // How a seed is run; tests that need runs that fail, die or hang have their own.

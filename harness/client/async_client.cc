@@ -5,9 +5,9 @@
 #include <memory>
 #include <utility>
 
-#include "harness/node_config.h"
-#include "harness/random_bits.h"
-#include "harness/refusal.h"
+#include "harness/process/random_bits.h"
+#include "harness/process/refusal.h"
+#include "harness/real/node_config.h"
 #include "harness/unused_ports.h"
 #include "io/ports/assert.h"
 #include "io/real/clock.h"

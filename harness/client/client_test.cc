@@ -15,8 +15,8 @@
 #include <thread>
 #include <vector>
 
-#include "harness/cluster_directory.h"
-#include "harness/real_node.h"
+#include "harness/real/cluster_directory.h"
+#include "harness/real/real_node.h"
 #include "io/real/disk_test_world.h"
 #include "reel/async_client.h"
 

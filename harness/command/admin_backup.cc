@@ -11,10 +11,10 @@
 #include "harness/backup/marks.h"
 #include "harness/backup/partition_copy.h"
 #include "harness/backup/reader.h"
-#include "harness/cluster_survey.h"
 #include "harness/command/admin.h"
 #include "harness/command/connect_flags.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
+#include "harness/real/cluster_survey.h"
 
 namespace reel::harness {
 namespace {

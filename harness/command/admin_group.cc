@@ -3,11 +3,11 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "harness/cluster_survey.h"
 #include "harness/command/admin.h"
 #include "harness/command/connect_flags.h"
-#include "harness/insistent_call.h"
-#include "harness/session_text.h"
+#include "harness/command/session_text.h"
+#include "harness/real/cluster_survey.h"
+#include "harness/real/insistent_call.h"
 #include "node/cluster/commands.h"
 
 namespace reel::harness {

@@ -5,11 +5,11 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "harness/cluster_survey.h"
 #include "harness/command/admin.h"
 #include "harness/command/command.h"
 #include "harness/command/connect_flags.h"
-#include "harness/insistent_call.h"
+#include "harness/real/cluster_survey.h"
+#include "harness/real/insistent_call.h"
 
 namespace reel::harness {
 namespace {

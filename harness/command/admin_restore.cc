@@ -9,7 +9,7 @@
 #include "harness/backup/partition_restore.h"
 #include "harness/command/admin.h"
 #include "harness/command/connect_flags.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
 
 namespace reel::harness {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "harness/command/admin.h"
 #include "harness/command/connect_flags.h"
-#include "harness/insistent_call.h"
+#include "harness/real/insistent_call.h"
 
 namespace reel::harness {
 namespace {

@@ -15,10 +15,10 @@
 
 #include "harness/command/command.h"
 #include "harness/command/connect_flags.h"
-#include "harness/insistent_call.h"
-#include "harness/progress.h"
-#include "harness/random_bits.h"
-#include "harness/session_text.h"
+#include "harness/command/session_text.h"
+#include "harness/process/progress.h"
+#include "harness/process/random_bits.h"
+#include "harness/real/insistent_call.h"
 #include "io/wire/codec.h"
 #include "node/client/driver.h"
 

@@ -19,7 +19,7 @@
 #include "harness/command/bench_overload.h"
 #include "harness/command/command.h"
 #include "harness/command/simulation_flags.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
 #include "io/real/clock.h"
 
 namespace reel::harness {

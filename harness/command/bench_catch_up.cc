@@ -16,8 +16,8 @@
 #include "harness/bench/stretch.h"
 #include "harness/command/bench_flags.h"
 #include "harness/command/command.h"
-#include "harness/progress.h"
-#include "harness/readmission.h"
+#include "harness/process/progress.h"
+#include "harness/serving/readmission.h"
 #include "io/real/clock.h"
 
 namespace reel::harness {

@@ -14,7 +14,7 @@
 #include "harness/command/command.h"
 #include "harness/history/events.h"
 #include "harness/history/judge.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
 #include "io/real/clock.h"
 
 namespace reel::harness {

@@ -10,7 +10,7 @@
 #include "harness/bench/local_cluster.h"
 #include "harness/command/bench_flags.h"
 #include "harness/command/command.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
 
 namespace reel::harness {
 namespace {

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
 #include "node/log/sessions.h"
 #include "node/types.h"
 

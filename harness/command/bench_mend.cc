@@ -14,7 +14,7 @@
 #include "harness/bench/mend_client.h"
 #include "harness/command/bench_flags.h"
 #include "harness/command/command.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
 #include "io/real/clock.h"
 #include "node/log/selection.h"
 

@@ -11,8 +11,8 @@
 #include "harness/bench/local_cluster.h"
 #include "harness/bench/stretch.h"
 #include "harness/command/command.h"
-#include "harness/insistent_call.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
+#include "harness/real/insistent_call.h"
 
 namespace reel::harness {
 namespace {

@@ -11,7 +11,7 @@
 #include "harness/bench/session_load.h"
 #include "harness/command/bench_flags.h"
 #include "harness/command/command.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
 
 namespace reel::harness {
 namespace {

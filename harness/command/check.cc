@@ -15,7 +15,7 @@
 #include "harness/history/judge.h"
 #include "harness/history/object_history.h"
 #include "harness/history/transaction_history.h"
-#include "harness/progress.h"
+#include "harness/process/progress.h"
 
 namespace reel::harness {
 namespace {

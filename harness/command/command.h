@@ -1,11 +1,11 @@
-// The commands of `reel`. Each adds itself to the command line; how it refuses: harness/refusal.h.
+// The commands of `reel`. Each adds itself to the command line; how it refuses: harness/process/refusal.h.
 #pragma once
 
 #include <CLI/CLI.hpp>
 #include <cstdint>
 #include <functional>
 
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
 
 namespace reel::harness {
 

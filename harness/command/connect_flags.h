@@ -3,7 +3,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "harness/real_client.h"
+#include "harness/real/real_client.h"
 
 namespace reel::harness {
 

@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
-#include "harness/node_recorder.h"
+#include "harness/real/node_recorder.h"
 #include "io/real/crash_image.h"
 
 namespace reel::harness {

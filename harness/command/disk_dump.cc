@@ -7,9 +7,9 @@
 
 #include "harness/command/command.h"
 #include "harness/command/feed_output.h"
-#include "harness/journal_files.h"
-#include "harness/sealed_files.h"
-#include "harness/stored_transactions.h"
+#include "harness/disk/journal_files.h"
+#include "harness/disk/sealed_files.h"
+#include "harness/disk/stored_transactions.h"
 #include "node/describe.h"
 
 namespace reel::harness {

@@ -5,9 +5,9 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
-#include "harness/journal_files.h"
-#include "harness/rehearsal.h"
-#include "harness/sealed_repair.h"
+#include "harness/disk/journal_files.h"
+#include "harness/disk/rehearsal.h"
+#include "harness/disk/sealed_repair.h"
 #include "io/real/disk.h"
 
 namespace reel::harness {

@@ -6,8 +6,8 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
-#include "harness/journal_files.h"
-#include "harness/sealed_files.h"
+#include "harness/disk/journal_files.h"
+#include "harness/disk/sealed_files.h"
 #include "node/segments/file_check.h"
 
 namespace reel::harness {

@@ -6,9 +6,9 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
-#include "harness/exploration.h"
-#include "harness/progress.h"
-#include "harness/recording.h"
+#include "harness/process/progress.h"
+#include "harness/replay/exploration.h"
+#include "harness/replay/recording.h"
 #include "model/explorer/explorer.h"
 
 namespace reel::harness {

@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "harness/command/feed_output.h"
-#include "harness/random_bits.h"
-#include "harness/shared_clock.h"
+#include "harness/process/random_bits.h"
+#include "harness/simulation/workloads/shared_clock.h"
 #include "io/ports/assert.h"
 #include "io/wire/codec.h"
 #include "node/client/client.h"

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <string>
 
-#include "harness/real_client.h"
-#include "harness/refusal.h"
+#include "harness/process/refusal.h"
+#include "harness/real/real_client.h"
 
 namespace reel::harness {
 

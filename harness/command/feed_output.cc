@@ -7,7 +7,7 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
-#include "harness/session_text.h"
+#include "harness/command/session_text.h"
 
 namespace reel::harness {
 namespace {

@@ -4,7 +4,7 @@
 #include "harness/command/command.h"
 #include "harness/command/connect_flags.h"
 #include "harness/command/feed_output.h"
-#include "harness/random_bits.h"
+#include "harness/process/random_bits.h"
 #include "io/wire/codec.h"
 #include "node/client/client.h"
 

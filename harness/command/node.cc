@@ -4,9 +4,9 @@
 #include <memory>
 
 #include "harness/command/command.h"
-#include "harness/node_config.h"
-#include "harness/real_node.h"
-#include "harness/serve_node.h"
+#include "harness/real/node_config.h"
+#include "harness/real/real_node.h"
+#include "harness/serving/serve_node.h"
 
 namespace reel::harness {
 namespace {

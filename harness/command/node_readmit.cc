@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "harness/command/command.h"
-#include "harness/node_config.h"
-#include "harness/readmission.h"
+#include "harness/real/node_config.h"
+#include "harness/serving/readmission.h"
 
 namespace reel::harness {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "harness/command/command.h"
 #include "harness/command/connect_flags.h"
-#include "harness/insistent_call.h"
-#include "harness/session_text.h"
+#include "harness/command/session_text.h"
+#include "harness/real/insistent_call.h"
 
 namespace reel::harness {
 namespace {

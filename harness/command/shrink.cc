@@ -1,4 +1,4 @@
-#include "harness/shrink.h"
+#include "harness/replay/shrink.h"
 
 #include <fmt/core.h>
 
@@ -8,10 +8,10 @@
 
 #include "harness/command/command.h"
 #include "harness/command/simulation_flags.h"
-#include "harness/exploration.h"
-#include "harness/progress.h"
-#include "harness/recording.h"
-#include "harness/space_time.h"
+#include "harness/process/progress.h"
+#include "harness/replay/exploration.h"
+#include "harness/replay/recording.h"
+#include "harness/replay/space_time.h"
 
 namespace reel::harness {
 namespace {

@@ -11,8 +11,8 @@
 #include "harness/campaign/campaign.h"
 #include "harness/command/command.h"
 #include "harness/command/simulation_flags.h"
-#include "harness/progress.h"
-#include "harness/recording.h"
+#include "harness/process/progress.h"
+#include "harness/replay/recording.h"
 
 namespace reel::harness {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "harness/campaign/campaign_file.h"
 #include "harness/campaign/search.h"
-#include "harness/shape.h"
+#include "harness/simulation/shape.h"
 
 namespace reel::harness {
 

@@ -7,10 +7,10 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "harness/cluster_survey.h"
 #include "harness/command/command.h"
 #include "harness/command/connect_flags.h"
-#include "harness/metrics.h"
+#include "harness/real/cluster_survey.h"
+#include "harness/real/metrics.h"
 
 namespace reel::harness {
 namespace {

@@ -7,12 +7,12 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
-#include "harness/exploration.h"
-#include "harness/progress.h"
-#include "harness/recording.h"
-#include "harness/space_time.h"
-#include "harness/time_travel.h"
-#include "harness/trace_difference.h"
+#include "harness/process/progress.h"
+#include "harness/replay/exploration.h"
+#include "harness/replay/recording.h"
+#include "harness/replay/space_time.h"
+#include "harness/replay/time_travel.h"
+#include "harness/replay/trace_difference.h"
 
 namespace reel::harness {
 namespace {

@@ -12,9 +12,9 @@
 #include <optional>
 #include <thread>
 
-#include "harness/cluster_directory.h"
 #include "harness/command/command.h"
-#include "harness/real_node.h"
+#include "harness/real/cluster_directory.h"
+#include "harness/real/real_node.h"
 
 namespace reel::harness {
 namespace {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "harness/scenarios/script.h"
-#include "harness/stopping.h"
+#include "harness/simulation/stopping.h"
 
 namespace reel::testing {
 namespace {

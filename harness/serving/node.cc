@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "harness/refusal.h"
-#include "harness/serve_node.h"
+#include "harness/process/refusal.h"
+#include "harness/serving/serve_node.h"
 
 namespace reel {
 

@@ -4,10 +4,10 @@
 #include <map>
 #include <set>
 
-#include "harness/insistent_caller.h"
-#include "harness/oracles.h"
-#include "harness/provision.h"
-#include "harness/simulated_node.h"
+#include "harness/disk/provision.h"
+#include "harness/simulation/oracles.h"
+#include "harness/simulation/simulated_node.h"
+#include "harness/simulation/workloads/insistent_caller.h"
 #include "io/wire/codec.h"
 #include "node/log/record.h"
 #include "node/segments/format.h"

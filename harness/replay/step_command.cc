@@ -1,0 +1,62 @@
+#include "harness/replay/step_command.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+
+namespace reel::harness {
+namespace {
+
+constexpr std::size_t kCommandMax = 256;
+
+bool read_line(int in, std::string& line) {
+  if (isatty(in) != 0) std::printf("(n)ext [N], (b)ack [N], (g)o MOMENT, (i)nspect [MACHINE], (q)uit > ");
+  std::fflush(stdout);
+  while (line.size() < kCommandMax) {
+    char c = 0;
+    const ssize_t got = read(in, &c, 1);
+    if (got < 0 && errno == EINTR) continue;
+    if (got <= 0) return !line.empty();
+    if (c == '\n') return true;
+    line += c;
+  }
+  return true;
+}
+
+std::expected<StepCommand, std::string> step_command_of(const std::string& line, std::uint64_t here) {
+  using Verb = StepCommand::Verb;
+  const std::size_t space = std::min(line.find(' '), line.size());
+  const std::string verb = line.substr(0, space);
+  const std::string argument = space < line.size() ? line.substr(space + 1) : "";
+  if (verb == "q" || verb == "quit") return StepCommand{Verb::quit};
+  if (verb == "i" || verb == "inspect") return StepCommand{Verb::inspect, {}, argument};
+  const auto moment = parse_moment(argument);
+  if (verb == "g" || verb == "go") {
+    if (!moment) return std::unexpected(moment.error());
+    return StepCommand{Verb::go, *moment};
+  }
+  const bool back = verb == "b" || verb == "back";
+  const auto count = argument.empty() ? std::optional<std::uint64_t>(1) : moment.value_or(Moment{}).events;
+  if (!count || (!back && verb != "n" && verb != "next" && !verb.empty())) {
+    return std::unexpected("'" + line +
+                           "' is no command: next [N], back [N], go MOMENT, inspect [MACHINE], quit");
+  }
+  const std::uint64_t there =
+      back ? here - std::min(*count, here) : here + std::min(*count, UINT64_MAX - here);
+  return StepCommand{Verb::go, {there, {}}};
+}
+
+}  // namespace
+
+StepCommand read_step_command(int in, std::uint64_t here) {
+  for (std::string line; read_line(in, line); line.clear()) {
+    const auto command = step_command_of(line, here);
+    if (command) return *command;
+    std::printf("%s\n", command.error().c_str());
+  }
+  return {};
+}
+
+}  // namespace reel::harness

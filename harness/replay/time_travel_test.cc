@@ -1,0 +1,240 @@
+#include "harness/replay/time_travel.h"
+
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <csignal>
+
+#include "harness/replay/lines_for_tests.h"
+#include "harness/replay/recording.h"
+#include "harness/simulation/tampering_for_tests.h"
+
+namespace reel::harness {
+namespace {
+
+SimulationOptions harsh_appends(std::uint64_t seed) {
+  SimulationOptions options;
+  options.seed = seed;
+  options.setting = Setting::harsh;
+  options.workload = Workload::append;
+  options.cuts.storm = io::seconds(2);
+  return options;
+}
+
+// What stepping through the trace prints for these commands.
+std::string steps(const sim::Trace& trace, const std::string& commands) {
+  int ends[2];
+  EXPECT_EQ(pipe(ends), 0);
+  EXPECT_EQ(write(ends[1], commands.data(), commands.size()), static_cast<ssize_t>(commands.size()));
+  close(ends[1]);
+  testing::internal::CaptureStdout();
+  const auto stepped = step_through(trace, ends[0]);
+  const std::string said = testing::internal::GetCapturedStdout();
+  close(ends[0]);
+  EXPECT_TRUE(stepped.has_value());
+  return said;
+}
+
+// A moment that is misread shows the state of another one.
+TEST(Moment, IsATimeOrANumberOfEvents) {
+  EXPECT_EQ(parse_moment("12.3s")->time.ns, 12'300'000'000);
+  EXPECT_EQ(parse_moment("450ms")->time.ns, 450'000'000);
+  EXPECT_EQ(parse_moment("1.5us")->time.ns, 1'500);
+  EXPECT_EQ(parse_moment("7ns")->time.ns, 7);
+  EXPECT_EQ(parse_moment("1234")->events, 1234u);
+  for (const char* bad : {"", "s", "1.s", "-1s", "1h", "one", "1 s", "1.2.3s", "99999999999999s", "-3"}) {
+    EXPECT_FALSE(parse_moment(bad).has_value()) << bad;
+  }
+}
+
+// Looking could come too late or too early, or be at another run than the recorded one.
+TEST(PlayUntil, StopsAtItsMomentOfThatVeryRun) {
+  sim::Trace trace = record(harsh_appends(1)).trace;
+  ASSERT_GT(trace.events, 2000u);
+  std::uint64_t events = 0;
+  std::string state, log;
+  ASSERT_TRUE(play_until(trace, *parse_moment("1500"), [&](Simulation& simulation) {
+                events = simulation.world().events();
+                state = inspect(simulation, NodeId(1));
+                const raft::Core& core = simulation.driver(NodeId(1))->node().group(GroupId(1))->core();
+                log = "  log " + std::to_string(core.first_index().value) + ".." +
+                      std::to_string(core.last_index().value) + ", durable ";
+              }).has_value());
+  EXPECT_GE(events, 1500u);
+  EXPECT_LE(events, 1503u);  // one entry of the queue may be several events
+  EXPECT_NE(state.find("group 1: "), std::string::npos) << state;
+  for (const char* words : {"node 1 at ", "term ", "vote ", "timers: election", log.c_str(), "sessions ",
+                            "lock keys ", "disk: ", "journal-", "under way to it: "}) {
+    EXPECT_NE(state.find(words), std::string::npos) << words;
+  }
+  io::Instant time, next;
+  ASSERT_TRUE(play_until(trace, *parse_moment("1.25s"), [&](Simulation& simulation) {
+                time = simulation.world().time();
+                next = simulation.world().next_time();
+              }).has_value());
+  EXPECT_LE(time.ns, 1'250'000'000);
+  EXPECT_GT(next.ns, 1'250'000'000);
+  trace.records[700].chain ^= 1;
+  EXPECT_FALSE(play_until(trace, *parse_moment("1500"), [](Simulation&) {}).has_value());
+  EXPECT_TRUE(play_until(trace, *parse_moment("100"), [](Simulation&) {}).has_value());
+}
+
+// Inspecting a machine that is not there, or is down, must say so.
+TEST(Inspect, KnowsTheMachinesOfTheRun) {
+  Simulation simulation(harsh_appends(1));
+  EXPECT_EQ(machine_by_name(simulation, "node1"), NodeId(1));
+  EXPECT_EQ(machine_by_name(simulation, "node 1"), NodeId(1));
+  EXPECT_EQ(machine_by_name(simulation, "client101"), NodeId(101));
+  EXPECT_EQ(machine_by_name(simulation, "101"), NodeId(101));
+  EXPECT_EQ(machine_by_name(simulation, "node99"), std::nullopt);
+  EXPECT_EQ(machine_by_name(simulation, "leader"), std::nullopt);
+  EXPECT_NE(inspect(simulation, NodeId(1)).find("down"), std::string::npos);
+}
+
+// Whoever looks for why nothing arrives could not see that a link is cut or clogged, or that a machine stands still.
+TEST(Inspect, TellsOfLinksThatDoNotDeliverAndOfMachinesThatStandStill) {
+  SimulationOptions options = harsh_appends(1);
+  options.nodes = 3;
+  Simulation simulation(options);
+  sim::World& world = simulation.world();
+  const std::uint32_t one = world.index_of(NodeId(1));
+  const std::uint32_t two = world.index_of(NodeId(2));
+  std::string before, during;
+  int phase = 0;
+  simulation.between_events([&] {
+    if (phase == 0 && world.time() > io::Instant{} + io::milliseconds(200)) {
+      before = inspect(simulation, NodeId(1));
+      world.network().clog(two, one, world.time() + io::seconds(2));
+      phase = 1;
+    } else if (phase == 1 && world.time() > io::Instant{} + io::milliseconds(300)) {
+      world.pause(NodeId(1));
+      phase = 2;
+    } else if (phase == 2 && world.waiting_for(NodeId(1)) > 0) {
+      // A program that begins or ends says anew what is cut.
+      world.network().faults(one, two).cut = true;
+      world.network().faults(one, two).cut_kind = sim::FaultKind::net_isolate;
+      world.network().faults(one, two).program = 7;
+      during = inspect(simulation, NodeId(1));
+      return false;
+    }
+    return true;
+  });
+  (void)simulation.run();
+  EXPECT_EQ(before.find("->"), std::string::npos) << before;
+  EXPECT_NE(during.find("node 1 -> node 2: cut by net.isolate, "), std::string::npos) << during;
+  EXPECT_NE(during.find("node 2 -> node 1: clogged until 2.2"), std::string::npos) << during;
+  EXPECT_NE(during.find("stands still, "), std::string::npos) << during;
+  EXPECT_EQ(during.find("stands still, 0"), std::string::npos) << during;
+}
+
+// Going back could lead to another state than the one that was there.
+TEST(StepThrough, BackwardIsWhereItWasBefore) {
+  const sim::Trace trace = record(harsh_appends(2)).trace;
+  ASSERT_GT(trace.events, 5000u);
+  const std::string there = steps(trace, "g 4000\ni node1\nq\n");
+  EXPECT_EQ(there.substr(0, there.find(' ', 6)), "event 0:");
+  const std::string back = steps(trace, "g 4500\nb 500\ni node1\nq\n");
+  const std::string further = steps(trace, "g 5000\nb 999\nb\ni node1\nn\nb\nq\n");
+  const std::string state = there.substr(there.find("event 4000"));
+  EXPECT_NE(state.find("group 1: "), std::string::npos) << state;
+  EXPECT_EQ(back.substr(back.find("event 4000")), state);
+  const std::string again = further.substr(further.find("event 4000"));
+  EXPECT_EQ(again.substr(0, state.size()), state);
+  const std::vector<std::string> lines = lines_of(further);
+  EXPECT_EQ(lines.back().substr(0, 11), "event 4000 ");
+  EXPECT_EQ(lines[lines.size() - 2].substr(0, 11), "event 4001 ");
+}
+
+// Where two events are one step of the world, going back could end where it began.
+TEST(StepThrough, BackwardPassesEveryPlaceThatForwardDoes) {
+  const sim::Trace trace = record(harsh_appends(2)).trace;
+  constexpr int kSteps = 100;
+  std::string commands;
+  for (const char* step : {"n\n", "b\n"}) {
+    for (int i = 0; i < kSteps; ++i) commands += step;
+  }
+  const std::vector<std::string> lines = lines_of(steps(trace, commands));
+  ASSERT_EQ(lines.size(), 2u * kSteps + 1);
+  ASSERT_FALSE(lines[kSteps].starts_with("event 100 ")) << "there is no such step among these";
+  EXPECT_TRUE(std::equal(lines.begin(), lines.end(), lines.rbegin()));
+}
+
+// At the run's end, before its beginning, and at nonsense, stepping could hang or die.
+TEST(StepThrough, EndsAreNoTrap) {
+  const sim::Trace trace = record(harsh_appends(3)).trace;
+  const std::string said = steps(trace, "b 10\nwhat\ng never\ni node77\ng 100000000\nn\nb 1\ng 0\nn\n");
+  EXPECT_NE(said.find("event 0: nothing has happened"), std::string::npos);
+  EXPECT_NE(said.find("'what' is no command"), std::string::npos);
+  EXPECT_NE(said.find("'never' is no moment"), std::string::npos);
+  EXPECT_NE(said.find("no machine 'node77'"), std::string::npos);
+  EXPECT_NE(said.find("the run is over"), std::string::npos);
+  EXPECT_NE(said.find("event " + std::to_string(trace.events - 1) + " "), std::string::npos);
+  EXPECT_EQ(lines_of(said).back().substr(0, 8), "event 1 ");
+}
+
+// Futures that are all the same, or the past itself, say nothing; and they must not depend on how many run at once.
+TEST(Futures, AreManyAndRepeatable) {
+  Tampering tampering;
+  tampering.messages = [](PeerMessage& message) {
+    if (auto* reply = std::get_if<VoteReply>(&message.body)) reply->granted = true;
+  };
+  SimulationOptions options = harsh_appends(1);
+  RunReport report;
+  for (; options.seed <= 20; ++options.seed) {
+    report = tampering.run(options);
+    if (report.failure) break;
+  }
+  ASSERT_TRUE(report.failure.has_value());
+  const Past past{{options, {}, tampering.between()},
+                  report.events,
+                  signature_of({report.failure->oracle, report.failure->signature, report.failure->text})};
+  const Moment middle{report.events / 2, {}};
+  const Futures alone = fork_at(past, middle, 6, 1);
+  const Futures together = fork_at(past, middle, 6, 3);
+  EXPECT_EQ(alone.signatures, together.signatures);
+  EXPECT_EQ(alone.failed, together.failed);
+  EXPECT_EQ(alone.count, 6u);
+  // At the very end there is nothing left to choose.
+  const Futures end = fork_at(past, {report.events, {}}, 4, 2);
+  EXPECT_EQ(end.alike, 4u);
+  CulpritOptions few;
+  few.futures = 4;
+  few.points = 4;
+  few.rounds = 3;
+  few.jobs = 2;
+  const Culprit culprit = find_culprit(past, few);
+  ASSERT_GT(culprit.jump, 0u);
+  EXPECT_EQ(culprit.curve.back().alike, few.futures);
+  for (std::size_t i = 1; i < culprit.curve.size(); ++i) {
+    EXPECT_LT(culprit.curve[i - 1].events, culprit.curve[i].events);
+    const auto rise = [&](std::size_t at) {
+      return static_cast<int>(culprit.curve[at].alike) - static_cast<int>(culprit.curve[at - 1].alike);
+    };
+    EXPECT_LE(rise(i), rise(culprit.jump));
+  }
+  // Where the curve is flat, no event may be blamed.
+  Past other = past;
+  other.signature = "what no future does";
+  EXPECT_EQ(find_culprit(other, few).jump, 0u);
+}
+
+// A future that is killed, or that a sanitizer ends, says nothing: it could count as one that passes.
+TEST(Futures, ThatDoNotEndDoNotPass) {
+  for (const bool killed : {false, true}) {
+    Tampering tampering;
+    tampering.replies = [killed, past = getpid()](ClientReply&) {
+      if (getpid() == past) return;
+      if (killed) (void)raise(SIGKILL);
+      _exit(1);
+    };
+    const std::string its_end = "process | dead | the process died: exit status 1, at somewhere";
+    const Futures futures =
+        fork_at({{harsh_appends(1), {}, tampering.between()}, 0, its_end}, {100, {}}, 3, 2);
+    EXPECT_EQ(futures.unended, killed ? 3u : 0u);
+    EXPECT_EQ(futures.failed, killed ? 0u : 3u);
+    EXPECT_EQ(futures.alike, futures.failed);
+  }
+}
+
+}  // namespace
+}  // namespace reel::harness

@@ -1,0 +1,222 @@
+#include "harness/simulation/disk_survey.h"
+
+#include <algorithm>
+#include <array>
+
+#include "node/journal/page_table.h"
+#include "node/journal/tables.h"
+#include "node/segments/format.h"
+
+namespace reel::harness {
+namespace {
+
+using io::kSectorBytes;
+using journal::IdentitySector;
+using sim::DiskItem;
+using sim::DiskSector;
+using sim::Exposure;
+
+using Sector = std::array<std::byte, kSectorBytes>;
+
+Sector sector_at(const sim::Disk& disk, const DiskSector& at) {
+  Sector sector{};
+  const io::Bytes page = disk.durable_page(at);
+  std::copy(page.span().begin(), page.span().end(), sector.begin());
+  return sector;
+}
+
+void survey_table(const sim::Disk& disk, const std::string& name, std::vector<DiskItem>& items) {
+  const std::uint64_t pages = disk.durable_pages(name) / journal::kPageSectors;
+  for (std::uint64_t page = 0; page < pages; ++page) {
+    std::uint64_t newest = 0;
+    std::vector<std::uint64_t> holders;
+    for (std::uint64_t copy = 0; copy < journal::kPageSectors; ++copy) {
+      const std::uint64_t at = copy * pages + page;
+      const auto found = journal::decode_page(sector_at(disk, {name, at}));
+      if (!found || found->offset != at * kSectorBytes || found->generation < newest) continue;
+      if (found->generation > newest) holders.clear();
+      newest = found->generation;
+      holders.push_back(at);
+    }
+    const Exposure exposure = holders.size() > 1 ? Exposure::masked : Exposure::forgetful;
+    for (const std::uint64_t at : holders) items.push_back({name, at, 1, exposure, 0, false});
+  }
+}
+
+// Where the journal begins, by the newest page of the superblock.
+journal::Front front_of(const sim::Disk& disk) {
+  journal::Front front;
+  std::uint64_t newest = 0;
+  for (std::uint64_t at = 0; at < disk.durable_pages("superblock"); ++at) {
+    const auto found = journal::decode_page(sector_at(disk, {"superblock", at}));
+    if (!found || found->offset != at * kSectorBytes || found->generation <= newest) continue;
+    newest = found->generation;
+    if (const auto content = journal::decode_superblock(found->content)) front = content->front;
+  }
+  return front;
+}
+
+struct Batch {
+  std::string file;
+  std::uint64_t sector = 0;
+  IdentitySector content;
+};
+
+// All batches of all journal files, in the order of places on disk.
+std::vector<Batch> batches_of(const sim::Disk& disk, std::uint64_t first_file, std::vector<DiskItem>& items) {
+  std::vector<Batch> batches;
+  for (const io::FileEntry& entry : disk.files()) {
+    const std::uint64_t pages = disk.durable_pages(entry.name);
+    const std::uint64_t sequence = journal::sequence_of(entry.name);
+    if (sequence < first_file || pages == 0) continue;
+    // A file that was given back may have its old headers still under its new name.
+    const auto header_at = [&](std::uint64_t page) {
+      auto found = journal::decode_file_header(sector_at(disk, {entry.name, page}));
+      return found && found->file_sequence >= first_file ? std::optional(*found) : std::nullopt;
+    };
+    auto header = header_at(0);
+    const auto copy = header_at(pages - 1);
+    const Exposure exposure = header && copy ? Exposure::masked : Exposure::forgetful;
+    for (const std::uint64_t at : {std::uint64_t{0}, pages - 1})
+      items.push_back({entry.name, at, 1, exposure, 0, false});
+    if (!header) header = copy;
+    if (!header || header->geometry.file_bytes > pages * kSectorBytes) continue;  // it was being made
+    for (std::uint32_t slot = 0; slot < header->geometry.identity_sectors; ++slot) {
+      const std::uint64_t at = header->geometry.identity_at(slot) / kSectorBytes;
+      if (disk.durable_page({entry.name, at}).empty()) continue;
+      auto found = journal::decode_identity_sector(sector_at(disk, {entry.name, at}));
+      const bool counts = found && found->file_sequence > header->recycled;
+      if (counts) batches.push_back({entry.name, at, *std::move(found)});
+    }
+  }
+  return batches;
+}
+
+// Of those that count, in order: a later life that follows an earlier batch voids what came after that one.
+std::vector<const Batch*> history_of(const std::vector<Batch>& batches, const io::Checksum& before) {
+  std::vector<const Batch*> history;
+  for (const Batch& batch : batches) {
+    std::size_t keep = history.size();
+    while (keep > 0 && history[keep - 1]->content.checksum != batch.content.previous) --keep;
+    if (keep == 0 && batch.content.previous != before) continue;
+    history.resize(keep);
+    history.push_back(&batch);
+  }
+  return history;
+}
+
+void survey_batch(const Batch& batch, Exposure identity, bool proven, std::vector<DiskItem>& items) {
+  items.push_back({batch.file, batch.sector, 1, identity, 0, false});
+  for (const journal::RecordIdentity& record : batch.content.records) {
+    if (record.kind != journal::RecordKind::entry) continue;
+    const std::uint64_t same = io::keyed_hash(
+        record.group.value,
+        {record.identity.index.value, record.identity.term.value, record.identity.checksum.low});
+    items.push_back({batch.file, record.body_offset / kSectorBytes,
+                     journal::record_bytes(record.identity.size) / kSectorBytes,
+                     proven ? Exposure::detectable : Exposure::forgetful, same | 1, true});
+  }
+}
+
+std::optional<segments::Seal> seal_at(const sim::Disk& disk, const DiskSector& at) {
+  auto seal = segments::decode_seal(sector_at(disk, at));
+  if (!seal || seal->offset != at.page * kSectorBytes) return std::nullopt;
+  return std::move(*seal);
+}
+
+std::vector<segments::BlockPlace> index_of(const sim::Disk& disk, const std::string& file,
+                                           const segments::Seal& seal) {
+  const std::uint64_t first = seal.index_at() / kSectorBytes;
+  const std::uint64_t end = (seal.index_at() + seal.index_bytes() + kSectorBytes - 1) / kSectorBytes;
+  std::vector<std::byte> bytes;
+  for (std::uint64_t page = first; page < end; ++page) {
+    const Sector sector = sector_at(disk, {file, page});
+    bytes.insert(bytes.end(), sector.begin(), sector.end());
+  }
+  const std::span<const std::byte> index =
+      std::span<const std::byte>(bytes).subspan(seal.index_at() % kSectorBytes, seal.index_bytes());
+  return segments::decode_index(seal, index).value_or(std::vector<segments::BlockPlace>{});
+}
+
+// Blocks lie back to back: a sector holds the history of all that touch it, and the index that of the whole file.
+void survey_segment(const sim::Disk& disk, const std::string& file, const segments::Seal& seal,
+                    std::vector<DiskItem>& items) {
+  const std::uint64_t history = io::keyed_hash(seal.summary.group.value, {0x686973746f7279ull}) | 1;
+  const std::vector<segments::BlockPlace> blocks = index_of(disk, file, seal);
+  if (blocks.empty()) return;
+  const std::uint64_t index_page = seal.index_at() / kSectorBytes;
+  const std::uint64_t index_end = (seal.index_at() + seal.index_bytes() + kSectorBytes - 1) / kSectorBytes;
+  const std::uint64_t before = seal.summary.begin.entry.index.value;
+  std::size_t first = 0;
+  for (std::uint64_t page = 1; page < index_page; ++page) {
+    while (blocks[first].at + blocks[first].bytes <= page * kSectorBytes) ++first;
+    std::size_t last = first;
+    while (last + 1 < blocks.size() && blocks[last + 1].at < (page + 1) * kSectorBytes) ++last;
+    items.push_back({file, page, 1, Exposure::detectable, history, true,
+                     first == 0 ? before : blocks[first - 1].end, blocks[last].end});
+  }
+  items.push_back({file, index_page, index_end - index_page, Exposure::detectable, history, true, before,
+                   blocks.back().end});
+}
+
+void survey_sealed(const sim::Disk& disk, std::vector<DiskItem>& items) {
+  for (const io::FileEntry& entry : disk.files()) {
+    const std::uint64_t pages = disk.durable_pages(entry.name);
+    if (!segments::name_from(entry.name) || pages < 3) continue;
+    const auto first = seal_at(disk, {entry.name, 0});
+    const auto last = seal_at(disk, {entry.name, pages - 1});
+    if (!first && !last) continue;  // it is being made
+    const segments::Seal& seal = first ? *first : *last;
+    const Exposure exposure = first && last ? Exposure::masked : Exposure::forgetful;
+    for (const std::uint64_t at : {std::uint64_t{0}, pages - 1})
+      items.push_back({entry.name, at, 1, exposure, 0, false});
+    if (seal.summary.kind == segments::FileKind::segment) {
+      survey_segment(disk, entry.name, seal, items);
+    } else {
+      const std::uint64_t end = (seal.index_at() + seal.index_bytes() + kSectorBytes - 1) / kSectorBytes;
+      items.push_back({entry.name, 1, end - 1, Exposure::detectable, 0, false});
+    }
+  }
+}
+
+}  // namespace
+
+std::vector<DiskItem> survey_disk(const sim::Disk& disk) {
+  std::vector<DiskItem> items;
+  for (const char* table : {"hardstate", "manifest", "superblock"}) survey_table(disk, table, items);
+  survey_sealed(disk, items);
+  const journal::Front front = front_of(disk);
+  const std::vector<Batch> batches = batches_of(disk, front.file_sequence, items);
+  const std::vector<const Batch*> history = history_of(batches, front.follows.checksum);
+  if (history.empty()) return items;
+  // The two largest marks, and who bears the largest: nobody, if it is that of the files that were given back.
+  std::uint64_t mark = front.follows.reach.value, second = mark;
+  const Batch* bearer = nullptr;
+  for (const Batch& batch : batches) {
+    const std::uint64_t synced = batch.content.synced.value;
+    if (synced > mark) {
+      second = mark;
+      mark = synced;
+      bearer = &batch;
+    } else {
+      second = std::max(second, synced);
+    }
+  }
+  std::size_t proven = history.size();
+  const auto proves = [&](const IdentitySector& sector) {
+    return !sector.records.empty() && sector.reach().value <= mark;
+  };
+  while (proven > 0 && !proves(history[proven - 1]->content)) --proven;
+  for (std::size_t i = 0; i < history.size(); ++i) {
+    const Batch& batch = *history[i];
+    const std::uint64_t before = i == 0 ? front.follows.reach.value : history[i - 1]->content.reach().value;
+    const std::uint64_t told = &batch == bearer ? second : mark;
+    // The last mark, too: what is written next will hang on it.
+    const Exposure identity = told > before ? Exposure::detectable : Exposure::forgetful;
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a kept batch is never null
+    survey_batch(batch, identity, i < proven, items);
+  }
+  return items;
+}
+
+}  // namespace reel::harness

@@ -1,0 +1,734 @@
+#include "harness/simulation/simulation.h"
+
+#include <algorithm>
+
+#include "harness/disk/provision.h"
+#include "harness/simulation/disk_survey.h"
+#include "harness/simulation/forgetting.h"
+#include "harness/simulation/rolling_upgrade.h"
+#include "harness/simulation/rpc_machine.h"
+#include "harness/simulation/simulated_node.h"
+#include "harness/simulation/stopping.h"
+#include "harness/simulation/workloads/bank_operation.h"
+
+namespace reel::harness {
+namespace {
+
+// How long the healed core may take to answer everything and to agree, for each unit of `scale`: that multiplies what clients have
+// left to ask, and how long they think.
+constexpr io::Duration kSettleMax = io::seconds(120);
+// Where nobody promises that it can: what it does wrong, it does soon.
+constexpr io::Duration kSettleUnbounded = io::seconds(10);
+
+// Until elections are over, and queues know how fast they drain.
+constexpr io::Duration kWarm = io::seconds(2);
+
+// A node that reads its superblock hears no calls yet. Later lives of nodes meet clients at any moment; the first ones
+// do not, so that calm runs are calm.
+constexpr io::Duration kClientsWait = io::milliseconds(50);
+
+// Until whoever runs a node that stopped starts it again.
+constexpr io::Duration kRestartMean = io::milliseconds(300);
+
+// How long after a handover of leadership others may stumble over it.
+constexpr io::Duration kHandoverShows = io::seconds(1);
+
+// Of the runs of that strategy; the others are what they would be without it.
+constexpr std::uint32_t kPrioritiesPermille = 500;
+
+// Keys the seed of a world whose shape has another one (Cuts::respin).
+constexpr std::uint64_t kRespin = 0x7265'7370'696e;
+
+// What lies there is another node's, or of a later version, and is to be put right.
+bool belongs_elsewhere(const sim::Disk& disk) {
+  return disk.ever(sim::FaultKind::disk_swapped) || disk.ever(sim::FaultKind::node_upgrade);
+}
+
+}  // namespace
+
+Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Override> overrides,
+                       Between between, sim::DecisionListener* listener)
+    : options_(options),
+      between_(std::move(between)),
+      ledger_(options.mode == Mode::bounded ? sim::LedgerMode::bounded : sim::LedgerMode::unbounded) {
+  sim::Decisions drawn(options.seed);
+  drawn.override_with(overrides);
+  drawn.set_listener(listener);
+  shape_ = draw_shape(options, drawn);
+  shape_.world.neutral = options.cuts.neutral;
+  if (options.cuts.respin != 0)
+    shape_.world.seed = io::keyed_hash(options.seed, {kRespin, options.cuts.respin});
+  world_ = std::make_unique<sim::World>(shape_.world);
+  world_->decisions().override_with(overrides);
+  world_->decisions().set_listener(listener);
+  for (std::uint32_t node = 1; node <= shape_.nodes; ++node) voters_.push_back(NodeId(node));
+  partitions_ = shape_.view_clients > 0   ? shape_.view_partitions
+                : shape_.list_clients > 0 ? kListGroup.value
+                : shape_.bank_clients > 0 ? kBankGroup.value
+                : shape_.lock_clients > 0 ? 3
+                : shape_.log_clients > 0  ? 2
+                                          : 1;
+  total_ = partitions_ + shape_.group_partitions;
+  if (shape_.rare_seed != 0) rare_ = Rares::arm(shape_.rare_seed, &rare_counts_);
+  shape_.node.rare = rare_;
+  if (options.priorities && options.setting != Setting::calm &&
+      world_->decisions().permille({.kind = sim::Choice::priority}, kPrioritiesPermille)) {
+    priorities_ = std::make_unique<sim::Priorities>(*world_, voters_);
+  }
+  noticed_ = std::make_unique<Noticed>(world_->counters(), shape_.rare_seed != 0 || priorities_ != nullptr);
+  oracles_ = std::make_unique<Oracles>(
+      voters_,
+      OracleOptions{total_, shape_.node.group.log.lock_keys_max, shape_.bank_clients > 0,
+                    shape_.list_clients > 0, shape_.query_clients > 0},
+      [this](std::string_view mark) { reached(mark); });
+  situations_ = std::make_unique<Situations>(voters_);
+  world_->add_observer(this);
+  world_->counters().set_listener(this);
+  add_nodes();
+  add_clients();
+  add_mischief();
+  for (std::uint32_t group = 1; group <= total_; ++group) ledger_.describe(group, 0, voters_);
+  ledger_.describe_disks([this](NodeId node) { return survey_disk(world_->disk(node)); });
+  ledger_.describe_memories([this](NodeId node) { return nobody_needs_the_memory_of(node); });
+  faults_ = std::make_unique<sim::Faults>(*world_, ledger_, draw_plan());
+  faults_->set_mischief(mischief_.get());
+}
+
+Simulation::~Simulation() {
+  world_->counters().set_listener(nullptr);
+  world_->remove_observer(this);
+}
+
+RpcMachineOptions Simulation::rpc_machine(NodeId id) {
+  RpcMachineOptions machine;
+  machine.self = id;
+  machine.nodes = voters_;
+  machine.serves = id.value <= voters_.size();
+  machine.versions = versions_of_life(*world_, faults_->plan(), id, machine.serves);
+  machine.streams.seed = world_->decisions().bits(key(Drawn::streams, id, world_->life(id)));
+  machine.streams.reached = [this](std::string_view mark) { reached(mark); };
+  // Between replicas everything that matters is under a checksum of theirs; a client's calls are not, but for their data.
+  if (machine.serves && options_.setting != Setting::calm) {
+    machine.streams.damaged_per_mille = shape_.stream_damage_permille;
+    machine.streams.damages = [this](NodeId peer) {
+      return peer.value <= voters_.size() && !faults_->healed();
+    };
+  }
+  return machine;
+}
+
+void Simulation::add_nodes() {
+  const auto groups = initial_groups(voters_, partitions_);
+  if (shape_.query_clients > 0) {
+    shape_.node.group.machine = [this](std::uint32_t partition) {
+      return std::make_unique<SimulatedMachine>(
+          [this, group = GroupId(partition + 1)](const SimulatedMachine& machine) {
+            oracles_->saves(group, machine);
+          });
+    };
+  }
+  for (const NodeId id : voters_) {
+    SimulatedNode node;
+    node.id = id;
+    node.options = shape_.node;
+    node.groups = groups;
+    node.clock_offset = {static_cast<std::int64_t>(
+        world_->decisions().range(key(Drawn::clock_offset, id), 0, 1'000'000'000'000))};
+    node.entropy = [this, id] { return world_->decisions().bits(key(Drawn::entropy, id, world_->life(id))); };
+    node.between = between_;
+    if (shape_.rpc) node.rpc = [this, id] { return rpc_machine(id); };
+    node.observer = this;
+    node.halted = [this, id](const node::Stop& stop) { stopped(id, stop); };
+    node.boots = [this, node] {
+      if (without_disk_.erase(node.id) == 0) return;
+      sim::Disk& disk = world_->disk(node.id);
+      if (belongs_elsewhere(disk)) return;
+      disk.replace();
+      make_disk_anew(*world_, node);
+    };
+    node.born = [this, id](node::Driver* driver) { drivers_[id] = driver; };
+    add_simulated_node(*world_, node);
+  }
+}
+
+// The operator has created and filled its partitions.
+bool Simulation::operator_done() const {
+  if (!operator_memory_ || !operator_takes_part_) return true;
+  if (std::max(operator_memory_->partitions, partitions_) < total_) return false;
+  for (std::uint32_t group = partitions_ + 1; group <= total_; ++group) {
+    const auto stream = operator_memory_->streams.find(GroupId(group));
+    if (stream == operator_memory_->streams.end()) return false;
+    if (stream->second.answered < capped(shape_.group_transactions)) return false;
+  }
+  return true;
+}
+
+void Simulation::add_mischief() {
+  MischiefOptions options;
+  options.self = NodeId(kFirstClient + clients_.size());
+  options.powerless = options.self + 1;
+  options.partitions = partitions_;
+  options.writes = shape_.view_clients == 0;
+  options.call_bytes_max = shape_.node.group.call_bytes_max;
+  options.spare_histories = [this] { return spare_histories(); };
+  mischief_ = std::make_unique<ClusterMischief>(*world_, options, [this](NodeId id) {
+    const auto it = drivers_.find(id);
+    return it == drivers_.end() || !world_->running(id) ? nullptr : it->second;
+  });
+  oracles_->forbid(kGarbageSession);
+  world_->boot(options.self);
+  world_->boot(options.powerless);
+}
+
+// Partitions that no client reads from where it likes. What a reader group has not read is kept, once there is such a group.
+std::vector<GroupId> Simulation::spare_histories() const {
+  std::vector<GroupId> spare;
+  const bool group_is_to_come = shape_.group_members > 0 && oracles_->group_done_with(GroupId(1)) == TxnId();
+  if (shape_.view_clients > 0 || group_is_to_come) return spare;
+  std::set<GroupId> read;
+  for (const auto& reader : reader_memories_) read.insert(reader->group);
+  if (shape_.log_clients > 0) read.insert(LogClientPlan().group);
+  if (shape_.lock_clients > 0) read.insert(kLockGroup);
+  if (shape_.bank_clients > 0) read.insert(kBankGroup);
+  if (shape_.list_clients > 0) read.insert(kListGroup);
+  for (GroupId group(1); group.value <= total_; ++group) {
+    if (!read.contains(group)) spare.push_back(group);
+  }
+  return spare;
+}
+
+bool Simulation::takes_part(NodeId client) const {
+  const std::vector<NodeId>& without = options_.cuts.without;
+  return std::find(without.begin(), without.end(), client) == without.end();
+}
+
+std::uint64_t Simulation::capped(std::uint64_t requests) const {
+  return std::min<std::uint64_t>(requests, options_.cuts.requests.value_or(UINT32_MAX));
+}
+
+sim::FaultPlan Simulation::draw_plan() {
+  if (options_.cuts.plan) {
+    std::vector<NodeId> machines = voters_;
+    machines.insert(machines.end(), clients_.begin(), clients_.end());
+    sim::FaultPlan given = options_.cuts.plan_among(machines);
+    quiet_ = given.programs.empty() && is_gentle();
+    return given;
+  }
+  sim::PlanOptions plan;
+  plan.nodes = voters_;
+  plan.clients = clients_;
+  plan.start = io::Instant{kQuietStart.ns};
+  plan.end = plan.start + shape_.storm;
+  if (options_.faults) {
+    plan.allowed.reset();
+    for (const sim::FaultKind kind : *options_.faults) plan.allowed.set(static_cast<std::size_t>(kind));
+  }
+  if (options_.setting == Setting::calm) plan.allowed.reset();
+  plan.bounded = options_.mode == Mode::bounded;
+  plan.moment_skips_max = moment_skips_max();
+  if (shape_.group_members > 0) plan.client_lease = shape_.group_patience;
+  plan.lease_holders = members_;
+  if (options_.workload == Workload::overload)
+    plan.calm_permille = 500;  // only they say what load alone does
+  if (options_.setting == Setting::harsh) {
+    plan.calm_permille = 0;
+    plan.kind_permille = options_.faults ? 1000 : 750;
+    plan.intensity = 2;
+  }
+  sim::FaultPlan drawn = sim::FaultPlan::draw(world_->decisions(), plan);
+  quiet_ = drawn.programs.empty() && is_gentle();
+  return drawn;
+}
+
+const node::Driver* Simulation::driver(NodeId id) const {
+  const auto it = drivers_.find(id);
+  return it == drivers_.end() || !world_->running(id) ? nullptr : it->second;
+}
+
+bool Simulation::nobody_needs_the_memory_of(NodeId node) const {
+  const node::Driver* forgets = driver(node);
+  std::vector<const node::Node*> others;
+  for (const NodeId other : voters_) {
+    const node::Driver* there = driver(other);
+    if (other != node) others.push_back(there == nullptr ? nullptr : &there->node());
+  }
+  return forgets != nullptr && may_forget(forgets->node(), others);
+}
+
+void Simulation::on_event(const sim::EventRecord& record) {
+  if (record.kind == sim::EventKind::boot && record.machine.value <= voters_.size()) {
+    const sim::Disk& disk = world_->disk(record.machine);
+    const bool forgot = disk.in_this_life(sim::FaultKind::disk_lying_sync) ||
+                        disk.in_this_life(sim::FaultKind::disk_old_copy);
+    if (forgot) oracles_->forgot(record.machine);
+  }
+  if (record.kind == sim::EventKind::crash) oracles_->crashed(record.machine);
+  if (record.kind == sim::EventKind::crash && record.machine.value <= voters_.size()) {
+    situations_->down(record.machine, record.time);
+  }
+  const sim::NetworkCounters& network = world_->network().counters();
+  for (; refused_ < network.refused; ++refused_) reached("wire.refused");
+  for (; pieced_ < network.pieced; ++pieced_) reached("wire.frame_in_pieces");
+  check();
+}
+
+void Simulation::on_firing(sim::FaultKind kind, std::uint32_t machine) {
+  noticed_->fired(kind, world_->time());
+  situations_->struck(kind, world_->id_of(machine), world_->time());
+}
+
+void Simulation::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
+                         const node::Effects& effects) {
+  oracles_->on_step(node, now, event, effects);
+  for (const node::Note& note : effects.notes) {
+    const auto moment = moment_of(node, note);
+    if (moment) faults_->moment(number_of(*moment), node.stamp().node);
+  }
+  situations_->on_step(node, world_->time());
+  for (node::StepObserver* const observer : step_observers_) observer->on_step(node, now, event, effects);
+}
+
+// A node that its disk failed says so and stops. Some who run one do what it advises, and it gets another directory. Others start it
+// again, although what is damaged stays damaged: then it must refuse again.
+void Simulation::stopped(NodeId node, const node::Stop& stop) {
+  const char* const verdict = verdict_of_stop(stop.why);
+  reached(verdict);
+  const sim::Disk& disk = world_->disk(node);
+  if (!explains(disk, verdict)) {
+    return oracles_->complain("node-halted", "node " + std::to_string(node.value) + " stopped: " + stop.why);
+  }
+  sim::CrashOrder order;
+  // What it held is lost then, also if only a read had gone wrong; so the core that heals is left alone.
+  const bool is_advised =
+      stop.code == node::StopCode::no_directory || (!faults_->healed() && stop.code != node::StopCode::other);
+  if (is_advised && !belongs_elsewhere(disk) &&
+      world_->decisions().below(key(Drawn::new_disk, node, 0), 4) > 0 &&
+      ledger_.grant({node, sim::LossClass::damage, sim::FaultKind::disk_wiped})) {
+    without_disk_.insert(node);
+    order.disk.power = true;
+  }
+  const bool may_start = stop.code != node::StopCode::forgotten || without_disk_.contains(node);
+  if (may_start && (!faults_->healed() || std::find(core_.begin(), core_.end(), node) != core_.end())) {
+    const auto mean = static_cast<std::uint64_t>(kRestartMean.ns);
+    const std::uint64_t after =
+        world_->decisions().exponential(key(Drawn::restart, node, world_->life(node)), mean);
+    order.restart_after = io::milliseconds(1) + io::nanoseconds(static_cast<std::int64_t>(after));
+  }
+  world_->crash(node, order);
+}
+
+void Simulation::reached(std::string_view mark) {
+  if (mark == "node.hands_over" || mark == "group.transfer_ordered") handed_over_ = world_->time();
+  noticed_->marked(mark, world_->time(), is_deliberate(mark));
+  // Here every peer and every client is a correct one, and checksums stand between them.
+  const bool garbage =
+      mark == "node.refused_call" && world_->counters()[sim::FaultKind::client_garbage].fired > 0;
+  if (mark == "raft.malformed_message" || mark == "node.refused_message" ||
+      mark == "wire.beyond_the_version" || (mark == "node.refused_call" && !garbage)) {
+    oracles_->complain("protocol",
+                       "a node was sent what no correct peer or client sends (" + std::string(mark) + ")");
+  }
+}
+
+bool Simulation::is_deliberate(std::string_view mark) const {
+  if (mark.starts_with("group.duplicate_")) {
+    return shape_.lock_clients > 0 || shape_.bank_clients > 0 || shape_.list_clients > 0 ||
+           shape_.view_clients > 0;
+  }
+  if (mark == "node.call_cancelled")
+    return shape_.group_members > 0 || shape_.view_clients > 0;  // they lose partitions, or leave them
+  if (mark.starts_with("group.conflict")) {
+    return shape_.lock_clients > 0 || shape_.bank_clients > 0 || shape_.list_clients > 0 ||
+           shape_.view_clients > 0;
+  }
+  if (mark == "node.drops_history") return shape_.group_retention;
+  const bool moved = handed_over_ >= world_->time() - kHandoverShows;
+  return moved && (mark == "client.leader_changed" || mark == "raft.append_of_a_past_term");
+}
+
+void Simulation::check() {
+  const auto& violation = oracles_->violation();
+  if (violation && !world_->failed()) world_->fail(violation->oracle, violation->oracle, violation->sentence);
+}
+
+// ---- the run ------------------------------------------------------------------------------------------------------
+
+RunReport Simulation::run() {
+  for (const NodeId id : voters_) world_->boot(id);
+  for (const NodeId id : clients_) {
+    if (takes_part(id)) world_->boot(id, kClientsWait);
+  }
+  faults_->start();
+  if (priorities_) world_->at(io::Instant{kQuietStart.ns}, [this] { priorities_->start(); });
+  storm();
+  if (!over()) heal_and_settle();
+  if (!over()) judge();
+  RunReport report;
+  report.seed = options_.seed;
+  report.failure = world_->failure();
+  report.chain = world_->chain();
+  report.events = world_->events();
+  report.simulated_ns = world_->time().ns;
+  report.commits = oracles_->acknowledged_total();
+  report.elections = oracles_->consensus().elections;
+  report.faults += world_->counters();
+  report.marks = noticed_->marks();
+  for (std::size_t place = 0; place < kRares; ++place) {
+    if (rare_counts_[place] > 0)
+      report.marks["rare." + std::string(kRarePlaces[place].name)] = rare_counts_[place];
+  }
+  report.cells = situations_->cells();
+  report.situations = situations_->seen();
+  report.nodes = shape_.nodes;
+  return report;
+}
+
+// As World::run_until, with whoever looks on between two events.
+void Simulation::advance(io::Instant until) {
+  if (between_events_) {
+    while (!over() && world_->next_time() <= until) {
+      world_->step();
+      stopped_ = !between_events_();
+    }
+    if (stopped_) return;
+  }
+  world_->run_until(until);
+}
+
+// As World::run_while.
+template <class Predicate>
+bool Simulation::advance_while(const Predicate& keep_going, io::Instant limit) {
+  if (!between_events_) return world_->run_while(keep_going, limit);
+  while (!over() && world_->next_time() <= limit) {
+    if (!keep_going()) return true;
+    world_->step();
+    stopped_ = !between_events_();
+  }
+  if (stopped_) return false;
+  world_->run_until(limit);
+  return !world_->failed() && !keep_going();
+}
+
+void Simulation::storm() {
+  const io::Instant end =
+      io::Instant{kQuietStart.ns} + std::min(shape_.storm, options_.cuts.storm.value_or(shape_.storm));
+  const io::Instant limit = std::min(end, stop_at_.value_or(end));
+  io::Instant second = io::Instant{kQuietStart.ns} + kWarm;
+  std::uint64_t before = 0;
+  for (; second <= limit && !over(); second = second + io::seconds(1)) {
+    advance(second);
+    const std::uint64_t answered = oracles_->acknowledged_total();
+    if (second > io::Instant{kQuietStart.ns} + kWarm) answered_by_second_.push_back(answered - before);
+    before = answered;
+  }
+  advance(limit);
+  if (!over()) end_load();
+}
+
+// What was submitted is to be answered, whatever is not begun any more. What clients that submit by the clock got until now is judged.
+void Simulation::end_load() {
+  std::vector<model::ClientLoad> loads;
+  for (std::size_t i = 0; i < append_memories_.size(); ++i) {
+    const std::optional<std::uint64_t> more = shape_.appenders[i].after_storm;
+    if (!more || !takes_part(NodeId(kFirstClient + i))) continue;
+    AppendMemory& memory = *append_memories_[i];
+    memory.total = std::min(memory.total, memory.submitted.value + *more);
+    memory.winds_down = true;
+    if (overload_memories_[i] == nullptr) continue;
+    const OverloadMemory& load = *overload_memories_[i];
+    loads.push_back({NodeId(kFirstClient + i), load.greedy, memory.submitted.value,
+                     memory.answered.value + memory.answered_beyond.size(), load.calls, load.refused});
+  }
+  if (quiet_ && options_.workload == Workload::overload) oracles_->bore_load(loads, answered_by_second_);
+  check();
+}
+
+bool Simulation::over() const {
+  return stopped_ || world_->failed() || (stop_at_ && *stop_at_ <= world_->time());
+}
+
+bool Simulation::clients_done() const {
+  for (const auto& memory : append_memories_) {
+    if (memory->answered.value < memory->total) return false;
+  }
+  for (const auto& memory : log_memories_) {
+    if (memory->answered + memory->lost < capped(shape_.log_operations)) return false;
+  }
+  for (const auto& memory : lock_memories_) {
+    if (memory->answered + memory->lost < capped(shape_.lock_operations)) return false;
+  }
+  for (const auto& memory : bank_memories_) {
+    if (memory->answered + memory->lost < capped(shape_.bank_operations)) return false;
+  }
+  for (const auto& memory : list_memories_) {
+    if (memory->answered + memory->lost < capped(shape_.list_operations)) return false;
+  }
+  for (const auto& memory : view_memories_) {
+    if (memory->answered + memory->lost < capped(shape_.view_operations)) return false;
+  }
+  for (const auto& memory : query_memories_) {
+    if (memory->answered + memory->lost < capped(shape_.query_operations)) return false;
+  }
+  return operator_done();
+}
+
+// Everybody in the core has applied everything that is committed, and readers have seen it.
+bool Simulation::core_agrees() const {
+  std::vector<TxnId> high_water(total_);
+  const std::uint32_t there = operator_memory_ && !operator_takes_part_ ? partitions_ : total_;
+  for (const NodeId id : core_) {
+    const node::Driver* replica = driver(id);
+    if (replica == nullptr || !replica->node().ready()) return false;
+    for (std::uint32_t id_of_group = 1; id_of_group <= there; ++id_of_group) {
+      const node::Group* group = replica->node().group(GroupId(id_of_group));
+      if (group == nullptr) return false;
+      if (group->state().applied() < oracles_->committed(GroupId(id_of_group))) return false;
+      for (const raft::Fault& fault : group->core().faults()) {  // whatever can heal has healed
+        if (is_whole_in_core(group->id(), group->core().at(fault.index)->id())) return false;
+      }
+      if (history_may_heal(id, group->id())) return false;
+      high_water[id_of_group - 1] = std::max(high_water[id_of_group - 1], group->state().next_id());
+    }
+  }
+  for (const auto& reader : reader_memories_) {
+    const bool behind = reader->position < high_water[reader->group.value - 1];
+    if (reader->takes_part && behind && !is_lost_in_core(reader->group, reader->position)) return false;
+  }
+  for (std::uint32_t group = 1; group <= total_ && group_is_read_; ++group) {
+    const TxnId next = oracles_->group_done_with(GroupId(group));
+    if (next < high_water[group - 1] && !is_lost_in_core(GroupId(group), next)) return false;
+  }
+  for (const auto& memory : view_memories_) {
+    for (const auto& [group, next] : memory->applied) {
+      const bool behind = next < high_water[group.value - 1];
+      if (!memory->closed && behind && !is_lost_in_core(group, next)) return false;
+    }
+  }
+  return true;
+}
+
+// The segment with this transaction is damaged or missing on all who are left, though nobody could know when the last one that
+// had it whole went for good: whoever reads there gets no further.
+bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
+  // What nothing has destroyed, and nobody has taken along, the nodes have dropped themselves.
+  if (core_.size() == voters_.size() && !something_was_destroyed()) return false;
+  return std::all_of(core_.begin(), core_.end(), [&](NodeId id) {
+    const node::Node& node = driver(id)->node();
+    if (next >= node.group(group)->state().first_id() || node.archive()->replacing(group)) return false;
+    const std::vector<segments::Summary> files = node.archive()->files(group, segments::FileKind::segment);
+    const auto file = std::find_if(files.begin(), files.end(), [next](const segments::Summary& one) {
+      return one.begin.next_id <= next && next < one.end.next_id;
+    });
+    if (file == files.end()) return true;
+    const std::vector<segments::Damage> damages = node.archive()->damages(group);
+    return std::any_of(damages.begin(), damages.end(),
+                       [&](const segments::Damage& damage) { return damage.file == file->name(); });
+  });
+}
+
+// Has it damage in its segments that somebody in the core could mend?
+bool Simulation::history_may_heal(NodeId node, GroupId group) const {
+  const std::vector<segments::Damage> damages = driver(node)->node().archive()->damages(group);
+  for (const segments::Damage& damage : damages) {
+    if (damage.file.kind != segments::FileKind::segment) continue;
+    if (damage.first == Index()) {
+      // Of a seal or the index. A file is made anew as a whole: this heals by itself, or together with the content that is damaged.
+      const auto is_of_content = [&](const segments::Damage& other) {
+        return other.file == damage.file && other.first != Index();
+      };
+      if (std::ranges::none_of(damages, is_of_content)) return true;
+      continue;
+    }
+    const bool held = damage.last != Index() && std::any_of(core_.begin(), core_.end(), [&](NodeId other) {
+                        const node::Driver* replica = other == node ? nullptr : driver(other);
+                        if (replica == nullptr || replica->node().archive() == nullptr) return false;
+                        return replica->node().archive()->holds(group, damage.first, damage.last);
+                      });
+    if (held) return true;
+  }
+  return false;
+}
+
+void Simulation::heal_and_settle() {
+  // In a calm run nothing breaks, not even for good.
+  core_ = options_.setting == Setting::calm ? voters_ : ledger_.pick_core(world_->decisions(), voters_);
+  noticed_->storm_is_over();
+  if (priorities_) priorities_->end();
+  std::vector<NodeId> healed = core_;
+  for (const NodeId client : clients_) {
+    if (takes_part(client)) healed.push_back(client);  // healing starts who is down
+  }
+  faults_->heal(healed);
+  const bool bounded = options_.mode == Mode::bounded;
+  const io::Instant bound = world_->time() + (bounded ? kSettleMax * options_.scale : kSettleUnbounded);
+  const io::Instant limit = std::min(bound, stop_at_.value_or(bound));
+  const auto waiting = [this] { return !clients_done() || !core_agrees(); };
+  bool done = advance_while(waiting, limit);
+  // A log client insists on its read: it gets no further while only the silent have that history whole.
+  const auto reads_what_is_lost = [this](const auto& memory) {
+    return memory->answered + memory->lost < memory->operations && core_agrees() &&
+           is_lost_in_core(LogClientPlan().group, memory->position);
+  };
+  if (!done && !over() && bounded &&
+      (waits_for_the_silent() || std::ranges::any_of(log_memories_, reads_what_is_lost)))
+    done = widen_core(healed, waiting);
+  settled_ = done;
+  // Crashes alone leave nothing that all voters together could not decide.
+  if (!done && !over() && something_was_destroyed() && waits_for_the_silent()) {
+    noticed_->marked("harness.a_group_waits_for_an_operator", world_->time());
+    return;
+  }
+  if (!done && !over() && bounded) world_->fail("liveness", "liveness", who_waits());
+}
+
+bool Simulation::something_was_destroyed() const {
+  return std::ranges::any_of(ledger_.bookings(), [](const sim::Booking& booking) {
+    return booking.loss == sim::LossClass::damage || booking.loss == sim::LossClass::content ||
+           booking.loss == sim::LossClass::amnesia;
+  });
+}
+
+// Whether a group of the core has an entry that nobody in the core can read, and too few of it know that it was never
+// acknowledged: it has to wait for who is out of the core (recovery.md, correction 2).
+bool Simulation::waits_for_the_silent() const {
+  for (const NodeId id : core_) {
+    const node::Driver* replica = driver(id);
+    if (replica == nullptr) continue;
+    for (std::uint32_t number = 1; number <= total_; ++number) {
+      const node::Group* group = replica->node().group(GroupId(number));
+      if (group == nullptr) continue;
+      for (const raft::Fault& fault : group->core().faults()) {
+        const EntryId entry = group->core().at(fault.index)->id();
+        if (!is_whole_in_core(group->id(), entry) && !is_ruled_out_by_core(group->id(), entry)) return true;
+      }
+    }
+  }
+  return false;
+}
+
+bool Simulation::is_whole_in_core(GroupId group, EntryId entry) const {
+  return std::any_of(core_.begin(), core_.end(), [&](NodeId id) {
+    const node::Driver* replica = driver(id);
+    const node::Group* there = replica == nullptr ? nullptr : replica->node().group(group);
+    if (there == nullptr) return false;
+    if (entry.index <= there->core().base().index) return true;  // in its history
+    const auto held = there->core().at(entry.index);
+    return held && held->id() == entry && there->core().fault_at(entry.index) == nullptr;
+  });
+}
+
+// So many who have forgotten nothing lack it that no majority can have held it.
+bool Simulation::is_ruled_out_by_core(GroupId group, EntryId entry) const {
+  const auto lacking = std::ranges::count_if(core_, [&](NodeId id) {
+    const node::Driver* replica = driver(id);
+    const node::Group* there = replica == nullptr ? nullptr : replica->node().group(group);
+    if (there == nullptr || there->core().condition() == raft::Condition::forgetful) return false;
+    const auto held = there->core().at(entry.index);
+    return !held || held->id() != entry;
+  });
+  return 2 * lacking >= std::ssize(voters_);
+}
+
+// An operator brings back everybody who is not lost.
+template <class Predicate>
+bool Simulation::widen_core(std::vector<NodeId> healed, const Predicate& waiting) {
+  noticed_->marked("harness.a_group_waits_for_the_silent", world_->time());
+  for (const NodeId voter : voters_) {
+    if (ledger_.lost(voter) || std::find(core_.begin(), core_.end(), voter) != core_.end()) continue;
+    core_.push_back(voter);
+    healed.push_back(voter);
+  }
+  std::sort(core_.begin(), core_.end());
+  faults_->widen(healed);
+  const io::Instant bound = world_->time() + kSettleMax * options_.scale;
+  return advance_while(waiting, std::min(bound, stop_at_.value_or(bound)));
+}
+
+// For whoever has to find out why nothing moves: what every client still wants, and where every node of the core is.
+std::string Simulation::who_waits() const {
+  std::string text = clients_done() ? "the healed core did not agree within the bound"
+                                    : "the healed core did not answer every request within the bound";
+  auto number = [](std::uint64_t value) { return std::to_string(value); };
+  for (std::size_t i = 0; i < append_memories_.size(); ++i) {
+    text += "; client " + number(kFirstClient + i) + " answered " +
+            number(append_memories_[i]->answered.value) + " of " + number(append_memories_[i]->total) +
+            " (submitted " + number(append_memories_[i]->submitted.value) + ")";
+  }
+  for (const auto& memory : log_memories_) {
+    text += "; a log client answered " + number(memory->answered + memory->lost) + " of " +
+            number(capped(shape_.log_operations));
+  }
+  for (const auto& memory : lock_memories_) {
+    text += "; a lock client answered " + number(memory->answered + memory->lost) + " of " +
+            number(capped(shape_.lock_operations));
+  }
+  for (const auto& memory : bank_memories_) {
+    text += "; a teller answered " + number(memory->answered + memory->lost) + " of " +
+            number(capped(shape_.bank_operations));
+  }
+  for (const auto& memory : list_memories_) {
+    text += "; a list client answered " + number(memory->answered + memory->lost) + " of " +
+            number(capped(shape_.list_operations));
+  }
+  if (!operator_done()) {
+    text += "; the operator knows of " + number(operator_memory_->partitions) + " of " + number(total_) +
+            " partitions";
+  }
+  for (std::uint32_t group = 1; group <= total_ && group_is_read_; ++group) {
+    text += "; the reader group is done with " + number(oracles_->group_done_with(GroupId(group)).value) +
+            " of group " + number(group);
+  }
+  for (const auto& memory : view_memories_) {
+    text += "; a view client answered " + number(memory->answered + memory->lost) + " of " +
+            number(capped(shape_.view_operations));
+    for (const auto& [group, next] : memory->applied) {
+      text += ", group " + number(group.value) + " at " + number(next.value);
+    }
+  }
+  for (const auto& memory : query_memories_) {
+    text += "; a query client answered " + number(memory->answered + memory->lost) + " of " +
+            number(capped(shape_.query_operations));
+  }
+  for (std::size_t i = 0; i < reader_memories_.size(); ++i) {
+    text += "; reader " + number(i) + " at " + number(reader_memories_[i]->position.value);
+  }
+  for (const NodeId id : core_) {
+    const node::Driver* replica = driver(id);
+    text += "; node " + number(id.value);
+    if (replica == nullptr || !replica->node().ready()) {
+      text += replica == nullptr ? " is down" : " is not ready";
+      continue;
+    }
+    for (const GroupStatus& group : replica->node().status().groups) {
+      text += " [group " + number(group.group.value) + " " + name_of(group.role) + " term " +
+              number(group.term.value) + " leader " + number(group.leader.value) + " commit " +
+              number(group.commit.value) + " applied " + number(group.applied.value) + " last " +
+              number(group.last.value) + "]";
+    }
+  }
+  return text;
+}
+
+void Simulation::judge() {
+  oracles_->finish(settled_ ? std::span<const NodeId>(core_) : std::span<const NodeId>());
+  if (!log_memories_.empty()) {
+    const LogVerdict verdict = judge_log_histories(log_memories_);
+    if (!verdict.legal) oracles_->complain("linearizability", verdict.text);
+    if (!verdict.known) noticed_->marked(kUndecidedMark, world_->time());
+  }
+  judge_transactions();
+  check();
+}
+
+// Each of them from what its clients saw, and nothing else.
+void Simulation::judge_transactions() {
+  std::vector<const ClientHistory*> lists, bank;
+  for (const auto& memory : list_memories_) lists.push_back(&memory->history);
+  for (const auto& memory : bank_memories_) bank.push_back(&memory->history);
+  for (const auto& histories : {lists, bank}) {
+    const auto wrong = judge_histories(histories);
+    if (wrong) oracles_->complain("strict-serializability", *wrong);
+  }
+}
+
+}  // namespace reel::harness

@@ -1,0 +1,222 @@
+// One simulated run: a cluster of the production code in a seeded world, clients, faults, oracles, two phases.
+//
+// Storm: faults on, clients at work. Then the ledger picks a core, everything in it heals, everything else stays
+// broken for ever, and the core must answer every request and agree within a bound (bounded mode); how many are still to come
+// then, the shape says. At the end the oracles look back at the whole run, and the clients' histories are judged on their own.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "harness/simulation/mischief.h"
+#include "harness/simulation/moments.h"
+#include "harness/simulation/noticed.h"
+#include "harness/simulation/oracles.h"
+#include "harness/simulation/shape.h"
+#include "harness/simulation/situations.h"
+#include "harness/simulation/workloads/bank_client.h"
+#include "harness/simulation/workloads/group_client.h"
+#include "harness/simulation/workloads/list_client.h"
+#include "harness/simulation/workloads/lock_client.h"
+#include "harness/simulation/workloads/log_client.h"
+#include "harness/simulation/workloads/overload_client.h"
+#include "harness/simulation/workloads/programs.h"
+#include "harness/simulation/workloads/query_client.h"
+#include "harness/simulation/workloads/view_client.h"
+#include "sim/fault.h"
+#include "sim/ledger.h"
+#include "sim/priorities.h"
+#include "sim/world.h"
+
+namespace reel::harness {
+
+struct RpcMachineOptions;
+
+// Of a run whose clients' history the checker of linearizability gave up on: only the oracles have judged it.
+inline constexpr std::string_view kUndecidedMark = "harness.history_undecided";
+
+struct RunReport {
+  std::uint64_t seed = 0;
+  std::optional<sim::Failure> failure;
+  std::uint64_t chain = 0;
+  std::uint64_t events = 0;
+  std::int64_t simulated_ns = 0;
+  std::uint64_t commits = 0;  // acknowledged transactions
+  std::uint64_t elections = 0;
+  sim::FaultCounters faults;
+  std::map<std::string, std::uint64_t> marks;  // how often each coverage mark was reached
+  std::map<Cell, std::uint64_t> cells;         // which faults met a replica in which phase and role
+  std::vector<std::uint64_t> situations;       // that the cluster was in, as hashes (situations.h)
+  std::uint32_t nodes = 0;
+};
+
+class Simulation final : private sim::Observer, private sim::FiringListener, private node::StepObserver {
+ public:
+  // Before faults begin: a first leader, so that storms do not all hit an empty cluster.
+  static constexpr io::Duration kQuietStart = io::milliseconds(400);
+
+  // `between`, for tests that break things: what stands between a replica and its ports. It outlives the run.
+  using Between = std::function<io::Ports&(NodeId, io::Ports&)>;
+  // `listener` hears every draw, of the shape, too; it outlives the run.
+  explicit Simulation(const SimulationOptions& options, std::span<const sim::Override> overrides = {},
+                      Between between = {}, sim::DecisionListener* listener = nullptr);
+  ~Simulation() override;
+
+  // The whole run. Once.
+  RunReport run();
+
+  sim::World& world() { return *world_; }
+  const Shape& shape() const { return shape_; }
+  // Those that are created while it runs included.
+  std::uint32_t partitions() const { return total_; }
+  // The replica's driver, or nullptr while it is down.
+  const node::Driver* driver(NodeId id) const;
+  // Stops the run before it goes beyond this time (time travel); run() then reports what there is.
+  void stop_at(io::Instant time) { stop_at_ = time; }
+  // Called after every entry of the world's queue, outside of every host: may look at everything, and fork(2). False: the
+  // run stops here; run() then reports what there is.
+  using BetweenEvents = std::function<bool()>;
+  void between_events(BetweenEvents function) { between_events_ = std::move(function); }
+  // What is to be held beside the oracles' own view: hears of every step of every replica. Outlives the run.
+  void add_step_observer(node::StepObserver* observer) { step_observers_.push_back(observer); }
+  void remove_step_observer(node::StepObserver* observer) { std::erase(step_observers_, observer); }
+  const sim::FaultPlan& plan() const { return faults_->plan(); }
+  const std::vector<NodeId>& replicas() const { return voters_; }
+  const std::vector<NodeId>& clients() const { return clients_; }
+  // False: this client never starts (Cuts::without).
+  bool takes_part(NodeId client) const;
+
+ private:
+  // Places of Choice::harness draws behind those of the shape. Values are part of old traces: append, never renumber.
+  enum class Drawn : std::uint32_t {
+    entropy = 100,
+    clock_offset,
+    client_nodes,
+    client_seed,
+    session,
+    restart,
+    streams,
+    new_disk
+  };
+  static sim::ChoiceKey key(Drawn place, NodeId node, std::uint64_t counter = 0) {
+    return {sim::Choice::harness, static_cast<std::uint32_t>(place), static_cast<std::uint32_t>(node.value),
+            counter};
+  }
+
+  void on_event(const sim::EventRecord& record) override;
+  void on_firing(sim::FaultKind kind, std::uint32_t machine) override;
+  void on_step(const node::Node& node, const io::Now& now, const node::Event& event,
+               const node::Effects& effects) override;
+  RpcMachineOptions rpc_machine(NodeId id);
+  void add_nodes();
+  void add_mischief();
+  std::vector<GroupId> spare_histories() const;
+  // As many as the shape wants, or Cuts::requests.
+  std::uint64_t capped(std::uint64_t requests) const;
+
+  // simulation_clients.cc
+  void add_clients();
+  void add_appenders();
+  void add_readers();
+  void add_log_clients();
+  void add_lock_clients();
+  void add_bank_clients();
+  void add_list_clients();
+  void add_group_clients();
+  void add_view_clients();
+  void add_query_clients();
+  // All nodes, beginning with one that is drawn for this client.
+  std::vector<NodeId> nodes_from_anywhere(NodeId client);
+  void add_client(NodeId id, sim::HostFactory factory, io::Rights more = io::Rights::none);
+
+  void advance(io::Instant until);
+  template <class Predicate>
+  bool advance_while(const Predicate& keep_going, io::Instant limit);
+  void storm();
+  void end_load();
+  bool over() const;  // failed, or as far as it was told to go
+  void heal_and_settle();
+  bool clients_done() const;
+  bool operator_done() const;
+  bool core_agrees() const;
+  bool is_lost_in_core(GroupId group, TxnId next) const;
+  bool history_may_heal(NodeId node, GroupId group) const;
+  bool nobody_needs_the_memory_of(NodeId node) const;
+  void judge();
+  void judge_transactions();
+  void stopped(NodeId node, const node::Stop& stop);
+  void reached(std::string_view mark);
+  // No fault has to be behind this mark: what the run itself does on purpose reaches it.
+  bool is_deliberate(std::string_view mark) const;
+  void check();
+  sim::FaultPlan draw_plan();
+  std::string who_waits() const;
+  bool something_was_destroyed() const;
+  bool waits_for_the_silent() const;
+  bool is_ruled_out_by_core(GroupId group, EntryId entry) const;
+  bool is_whole_in_core(GroupId group, EntryId entry) const;
+  template <class Predicate>
+  bool widen_core(std::vector<NodeId> healed, const Predicate& waiting);
+
+  SimulationOptions options_;
+  Between between_;
+  std::unique_ptr<sim::World> world_;
+  Shape shape_;
+  std::vector<NodeId> voters_;
+  std::uint32_t partitions_ = 1;                 // from the start
+  std::uint32_t total_ = 1;                      // with those that the operator creates
+  std::unique_ptr<sim::Priorities> priorities_;  // nullptr: no node lives behind the others
+  std::unique_ptr<Noticed> noticed_;
+  std::unique_ptr<Oracles> oracles_;
+  std::unique_ptr<Situations> situations_;
+  sim::Ledger ledger_;
+  std::unique_ptr<ClusterMischief> mischief_;
+  std::unique_ptr<sim::Faults> faults_;
+  std::vector<NodeId> clients_;
+  std::vector<NodeId> core_;
+  std::map<NodeId, node::Driver*> drivers_;
+  std::set<NodeId> without_disk_;  // whoever runs them makes them a new one before they start again
+  std::vector<std::unique_ptr<AppendMemory>> append_memories_;
+  std::vector<std::unique_ptr<OverloadMemory>> overload_memories_;  // by client; nullptr: no such client
+  std::vector<std::uint64_t> answered_by_second_;                   // of an overload, warm
+  // Nothing but its plan breaks anything: no rare branches, no damaged streams, no lags.
+  bool is_gentle() const {
+    return shape_.rare_seed == 0 && shape_.stream_damage_permille == 0 && priorities_ == nullptr;
+  }
+  bool quiet_ = false;  // nothing breaks in this run
+  struct ReaderMemory {
+    GroupId group;
+    TxnId position;
+    bool takes_part = true;
+  };
+  std::vector<std::unique_ptr<ReaderMemory>> reader_memories_;
+  std::vector<std::unique_ptr<LogClientMemory>> log_memories_;
+  std::vector<std::unique_ptr<LockClientMemory>> lock_memories_;
+  std::vector<std::unique_ptr<BankMemory>> bank_memories_;
+  std::vector<std::unique_ptr<ListMemory>> list_memories_;
+  std::vector<NodeId> members_;  // of the reader group
+  std::vector<std::unique_ptr<MemberMemory>> member_memories_;
+  std::unique_ptr<OperatorMemory> operator_memory_;
+  std::vector<std::unique_ptr<ViewMemory>> view_memories_;
+  ViewTruth view_truth_;
+  std::vector<std::unique_ptr<QueryMemory>> query_memories_;
+  RareCounts rare_counts_{};
+  Rares rare_;                  // told apart by machine
+  bool group_is_read_ = false;  // a member of the reader group takes part
+  bool operator_takes_part_ = false;
+  std::optional<io::Instant> stop_at_;
+  BetweenEvents between_events_;
+  bool stopped_ = false;  // by between_events_
+  bool settled_ = false;  // the core answered everything, and agrees
+  std::vector<node::StepObserver*> step_observers_;
+  std::uint64_t refused_ = 0;           // of the parcels that a codec refused, those that were told
+  std::uint64_t pieced_ = 0;            // likewise, of frames that came in pieces
+  io::Instant handed_over_{INT64_MIN};  // a node, to spread the load
+};
+
+}  // namespace reel::harness

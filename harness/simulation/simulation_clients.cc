@@ -1,0 +1,295 @@
+// The clients of a simulated run: each is built from the shape, gets a memory that outlives its crashes, and a machine.
+#include <algorithm>
+
+#include "harness/simulation/rpc_machine.h"
+#include "harness/simulation/simulation.h"
+#include "io/wire/codec.h"
+
+namespace reel::harness {
+
+void Simulation::add_clients() {
+  add_appenders();
+  add_readers();
+  add_log_clients();
+  add_lock_clients();
+  add_bank_clients();
+  add_list_clients();
+  add_group_clients();
+  add_view_clients();
+  add_query_clients();
+}
+
+void Simulation::add_appenders() {
+  for (std::size_t i = 0; i < shape_.appenders.size(); ++i) {
+    const ClientShape& client = shape_.appenders[i];
+    const NodeId id(kFirstClient + i);
+    AppendPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.appender = shape_.appender;
+    plan.appender.rare = rare_.of({id.value});
+    plan.appender.nodes = nodes_from_anywhere(id);
+    plan.appender.ordered = client.ordered;
+    plan.appender.outstanding_max = client.outstanding_max;
+    plan.appender.call_transactions_max = client.call_transactions_max;
+    plan.appender.calls_in_flight_max = client.calls_in_flight_max;
+    plan.appender.seed = world_->decisions().bits(key(Drawn::client_seed, id));
+    plan.burst = client.burst;
+    plan.think_mean = client.think_mean;
+    plan.bytes_max = client.bytes_max;
+    plan.content_seed = options_.seed;
+    append_memories_.push_back(std::make_unique<AppendMemory>());
+    AppendMemory& memory = *append_memories_.back();
+    if (takes_part(id))
+      memory.total = client.kind == ClientKind::counted ? capped(client.total) : client.total;
+    memory.session = {world_->decisions().bits(key(Drawn::session, id, 0)),
+                      world_->decisions().bits(key(Drawn::session, id, 1))};
+    overload_memories_.push_back(client.kind == ClientKind::counted ? nullptr
+                                                                    : std::make_unique<OverloadMemory>());
+    if (OverloadMemory* load = overload_memories_.back().get()) {
+      load->greedy = client.kind == ClientKind::greedy;
+      add_client(id, [this, id, plan, &memory, load](io::Ports& ports) {
+        return make_overload_client(ports, id, plan, quiet_, memory, *load, *oracles_, world_->decisions());
+      });
+      continue;
+    }
+    add_client(id, [this, id, plan, &memory](io::Ports& ports) -> std::unique_ptr<io::Host> {
+      return std::make_unique<AppendProgram>(ports, id, plan, memory, *oracles_, world_->decisions());
+    });
+  }
+}
+
+void Simulation::add_readers() {
+  for (std::size_t i = 0; i < shape_.readers.size(); ++i) {
+    const ReaderShape& reader = shape_.readers[i];
+    const NodeId id(kFirstClient + shape_.appenders.size() + i);
+    FeedPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.reader = shape_.client.reader;
+    plan.reader.rare = rare_.of({id.value});
+    plan.reader.nodes = nodes_from_anywhere(id);
+    plan.reader.bytes_max = reader.bytes_max;
+    plan.reader.filter.header_mask = reader.header_mask;
+    plan.reader.filter.header_value = reader.header_value;
+    if (reader.lock_key) {
+      plan.reader.group = kLockGroup;
+      plan.reader.filter.lock = lock_client_key(*reader.lock_key);
+    }
+    if (reader.from_time) {
+      plan.reader.from_time =
+          static_cast<std::uint64_t>(shape_.world.wall_epoch_ns + kQuietStart.ns + reader.from_time->ns);
+    }
+    plan.looks_up = reader.looks_up;
+    plan.reader.seed = world_->decisions().bits(key(Drawn::client_seed, id));
+    reader_memories_.push_back(
+        std::make_unique<ReaderMemory>(ReaderMemory{plan.reader.group, TxnId(), takes_part(id)}));
+    TxnId& position = reader_memories_.back()->position;
+    add_client(id, [this, id, plan, &position](io::Ports& ports) -> std::unique_ptr<io::Host> {
+      return std::make_unique<FeedProgram>(ports, id, plan, position, *oracles_);
+    });
+  }
+}
+
+// They have a partition of their own: a history must hold every append of the log that it speaks of.
+void Simulation::add_log_clients() {
+  for (std::uint32_t i = 0; i < shape_.log_clients; ++i) {
+    LogClientPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.nodes = voters_;
+    plan.self = NodeId(kFirstClient + shape_.appenders.size() + shape_.readers.size() + i);
+    plan.operations = static_cast<std::uint32_t>(capped(shape_.log_operations));
+    plan.think_mean = shape_.storm / (2 * static_cast<std::int64_t>(shape_.log_operations));
+    plan.seed = options_.seed;
+    plan.clock = [this] { return static_cast<std::uint64_t>(world_->time().ns); };
+    log_memories_.push_back(std::make_unique<LogClientMemory>());
+    LogClientMemory& memory = *log_memories_.back();
+    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+      return make_log_client(ports, plan, memory, *oracles_, world_->decisions());
+    });
+  }
+}
+
+// In a partition of their own too: every refusal is judged against all changes of all keys.
+void Simulation::add_lock_clients() {
+  for (std::uint32_t i = 0; i < shape_.lock_clients; ++i) {
+    LockClientPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.nodes = voters_;
+    plan.self =
+        NodeId(kFirstClient + shape_.appenders.size() + shape_.readers.size() + shape_.log_clients + i);
+    plan.operations = static_cast<std::uint32_t>(capped(shape_.lock_operations));
+    plan.keys = shape_.lock_keys;
+    plan.looks = shape_.lock_looks;
+    plan.repeats = options_.setting != Setting::calm;
+    plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.lock_operations));
+    plan.seed = options_.seed;
+    lock_memories_.push_back(std::make_unique<LockClientMemory>());
+    LockClientMemory& memory = *lock_memories_.back();
+    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+      return make_lock_client(ports, plan, memory, *oracles_, world_->decisions());
+    });
+  }
+}
+
+void Simulation::add_bank_clients() {
+  for (std::uint32_t i = 0; i < shape_.bank_clients; ++i) {
+    BankPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.self = NodeId(kFirstClient + clients_.size());
+    plan.nodes = nodes_from_anywhere(plan.self);
+    plan.operations = static_cast<std::uint32_t>(capped(shape_.bank_operations));
+    plan.accounts = shape_.bank_accounts;
+    plan.outstanding = shape_.bank_outstanding;
+    plan.impatient = options_.setting != Setting::calm;
+    plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.bank_operations));
+    plan.seed = world_->decisions().bits(key(Drawn::client_seed, plan.self));
+    plan.clock = [this] { return static_cast<std::uint64_t>(world_->time().ns); };
+    plan.woke_at = [this, self = plan.self] { return world_->woke_at(self); };
+    plan.reader = shape_.client.reader;
+    plan.submitter = shape_.client.submitter;
+    plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
+    bank_memories_.push_back(std::make_unique<BankMemory>());
+    BankMemory& memory = *bank_memories_.back();
+    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+      return make_bank_client(ports, plan, memory, *oracles_, world_->decisions());
+    });
+  }
+}
+
+void Simulation::add_list_clients() {
+  for (std::uint32_t i = 0; i < shape_.list_clients; ++i) {
+    ListPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.self = NodeId(kFirstClient + clients_.size());
+    plan.nodes = nodes_from_anywhere(plan.self);
+    plan.operations = static_cast<std::uint32_t>(capped(shape_.list_operations));
+    plan.keys = shape_.list_keys;
+    plan.outstanding = shape_.list_outstanding;
+    plan.impatient = options_.setting != Setting::calm;
+    plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.list_operations));
+    plan.seed = world_->decisions().bits(key(Drawn::client_seed, plan.self));
+    plan.clock = [this] { return static_cast<std::uint64_t>(world_->time().ns); };
+    plan.reader = shape_.client.reader;
+    plan.submitter = shape_.client.submitter;
+    plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
+    list_memories_.push_back(std::make_unique<ListMemory>());
+    ListMemory& memory = *list_memories_.back();
+    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+      return make_list_client(ports, plan, memory, *oracles_, world_->decisions());
+    });
+  }
+}
+
+void Simulation::add_group_clients() {
+  if (shape_.group_members == 0) return;
+  for (std::uint32_t i = 0; i < shape_.group_members; ++i) {
+    MemberPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.self = NodeId(kFirstClient + clients_.size());
+    plan.nodes = nodes_from_anywhere(plan.self);
+    plan.patience = shape_.group_patience;
+    plan.report_delay = shape_.report_delay;
+    plan.client = shape_.client;
+    plan.client.rare = rare_.of({plan.self.value});
+    if (options_.setting == Setting::calm) plan.moves_max = 0;
+    group_is_read_ = group_is_read_ || takes_part(plan.self);
+    members_.push_back(plan.self);
+    member_memories_.push_back(std::make_unique<MemberMemory>());
+    MemberMemory& memory = *member_memories_.back();
+    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+      return make_group_member(ports, plan, memory, *oracles_, world_->decisions());
+    });
+  }
+  OperatorPlan plan;
+  plan.call_codec = &wire::kClientCallCodec;
+  plan.self = NodeId(kFirstClient + clients_.size());
+  plan.nodes = nodes_from_anywhere(plan.self);
+  plan.partitions_from = partitions_;
+  plan.partitions_total = total_;
+  plan.transactions = static_cast<std::uint32_t>(capped(shape_.group_transactions));
+  plan.limits_history = shape_.group_retention;
+  plan.think_mean = shape_.storm / (2 * static_cast<std::int64_t>(shape_.group_partitions + 1));
+  plan.seed = world_->decisions().bits(key(Drawn::client_seed, plan.self));
+  operator_memory_ = std::make_unique<OperatorMemory>();
+  operator_takes_part_ = takes_part(plan.self);
+  add_client(
+      plan.self,
+      [this, plan](io::Ports& ports) {
+        return make_operator(ports, plan, *operator_memory_, *oracles_, world_->decisions());
+      },
+      io::Rights::admin);
+}
+
+void Simulation::add_view_clients() {
+  for (std::uint32_t i = 0; i < shape_.view_clients; ++i) {
+    ViewPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.self = NodeId(kFirstClient + clients_.size());
+    plan.nodes = nodes_from_anywhere(plan.self);
+    plan.partitions = shape_.view_partitions;
+    plan.operations = static_cast<std::uint32_t>(capped(shape_.view_operations));
+    plan.outstanding = shape_.view_outstanding;
+    plan.durable = shape_.view_durable;
+    plan.client = shape_.client;
+    plan.client.rare = rare_.of({plan.self.value});
+    plan.troubled = options_.setting != Setting::calm;
+    plan.woke_at = [this, self = plan.self] { return world_->woke_at(self); };
+    plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.view_operations));
+    view_memories_.push_back(std::make_unique<ViewMemory>());
+    ViewMemory& memory = *view_memories_.back();
+    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+      return make_view_client(ports, plan, memory, view_truth_, *oracles_, world_->decisions());
+    });
+  }
+}
+
+void Simulation::add_query_clients() {
+  for (std::uint32_t i = 0; i < shape_.query_clients; ++i) {
+    QueryPlan plan;
+    plan.call_codec = &wire::kClientCallCodec;
+    plan.self = NodeId(kFirstClient + clients_.size());
+    plan.nodes = voters_;
+    plan.operations = static_cast<std::uint32_t>(capped(shape_.query_operations));
+    plan.think_mean = shape_.storm / (2 * static_cast<std::int64_t>(shape_.query_operations));
+    plan.seed = options_.seed;
+    query_memories_.push_back(std::make_unique<QueryMemory>());
+    QueryMemory& memory = *query_memories_.back();
+    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+      return make_query_client(ports, plan, memory, *oracles_, world_->decisions());
+    });
+  }
+}
+
+std::vector<NodeId> Simulation::nodes_from_anywhere(NodeId client) {
+  std::vector<NodeId> nodes = voters_;
+  const std::uint64_t first = world_->decisions().below(key(Drawn::client_nodes, client), nodes.size());
+  std::rotate(nodes.begin(), nodes.begin() + static_cast<std::ptrdiff_t>(first), nodes.end());
+  return nodes;
+}
+
+void Simulation::add_client(NodeId id, sim::HostFactory factory, io::Rights more) {
+  sim::MachineOptions machine;
+  machine.id = id;
+  machine.role = sim::MachineRole::client;
+  machine.rights = machine.rights | more;
+  machine.factory = std::move(factory);
+  if (shape_.rpc) {
+    machine.factory = [this, id, rights = machine.rights,
+                       inner = std::move(machine.factory)](io::Ports& ports) -> std::unique_ptr<io::Host> {
+      RpcMachineOptions options = rpc_machine(id);
+      options.rights = rights;
+      auto around = std::make_unique<RpcMachine>(ports, options);
+      around->run(inner(around->ports()));
+      return around;
+    };
+  }
+  world_->add(machine);
+  clients_.push_back(id);
+}
+
+}  // namespace reel::harness

@@ -1,0 +1,345 @@
+#include "harness/simulation/workloads/group_client.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "harness/simulation/workloads/client_choices.h"
+#include "harness/simulation/workloads/insistent_caller.h"
+#include "harness/simulation/workloads/programs.h"
+#include "harness/simulation/workloads/shared_clock.h"
+#include "node/client/client.h"
+#include "node/log/record.h"
+
+namespace reel::harness {
+namespace {
+
+enum : std::uint32_t { kMemberDraw = 50, kOperatorDraw };
+constexpr io::Duration kWorkMean = io::milliseconds(20);
+constexpr const char* kGroup = "readers";
+
+// ---- a member -----------------------------------------------------------------------------------------------------
+
+class MemberProgram final : public io::Host {
+ public:
+  MemberProgram(io::Ports& ports, const MemberPlan& plan, MemberMemory& memory, Oracles& oracles,
+                sim::Decisions& decisions)
+      : clock_(ports.clock),
+        ports_{clock_, ports.network, ports.disk, ports.service, ports.remote},
+        plan_(plan),
+        memory_(memory),
+        oracles_(oracles),
+        choices_(decisions, kMemberDraw, plan.self, memory.draws) {
+    ++memory_.lives;
+    client::ClientOptions options = plan_.client;
+    options.nodes = plan_.nodes;
+    options.entropy.high = choices_.bits();
+    options.entropy.low = choices_.bits();
+    options.apply_max = static_cast<std::uint32_t>(1 + choices_.below(8));
+    client_.emplace(ports_, *plan.call_codec, std::move(options));
+  }
+
+  void on_start() override {
+    join();
+    client_->on_start();
+    clock_.wake_program_at(now() + kWorkMean);
+  }
+  void on_wake() override {
+    if (clock_.program_alarm() <= now()) act();
+    client_->on_wake();
+    look();
+  }
+  void on_reply(io::CallId call, io::Parcel body) override {
+    client_->on_reply(call, std::move(body));
+    look();
+  }
+  void on_call_failed(io::CallId call) override {
+    client_->on_call_failed(call);
+    look();
+  }
+
+ private:
+  struct Share {
+    Epoch epoch;
+    TxnId done;
+    TxnId handed;
+    bool stopped = false;
+  };
+
+  io::Instant now() const { return ports_.clock.now().monotonic; }
+
+  void join() {
+    shares_.clear();
+    repeats_ = {};
+    by_hand_ = choices_.one_in(2);
+    fails_ = choices_.one_in(4);
+    client::JoinOptions options;
+    options.name = kGroup;
+    options.apply = [this](GroupId group, const log::Transaction& transaction) {
+      return apply(group, transaction);
+    };
+    options.dead_letter = [this](const client::Poison& poison) { return judge(poison); };
+    options.retry_min = io::milliseconds(2);
+    options.retry_max = io::milliseconds(50);
+    options.done_by_hand = by_hand_;
+    options.on_share = [this](const client::ShareChange& change) { on_share(change); };
+    options.on_stopped = [this](GroupId group, const client::ViewState&) {
+      oracles_.mark("group_reader.share_stopped");
+      shares_.at(group).stopped = true;
+    };
+    options.on_failed = [this](const std::string& why) { oracles_.complain("group-refused", why); };
+    options.patience = plan_.patience;
+    options.report_delay = plan_.report_delay;
+    options.bytes_total = 4096;
+    if (!client_->join(options)) oracles_.complain("group-refused", "a member that has left may not join");
+    member_ = client_->membership(kGroup)->self();
+  }
+
+  void on_share(const client::ShareChange& change) {
+    if (!change.gained) {
+      shares_.erase(change.group);
+      oracles_.mark("group_reader.share_lost");
+      return;
+    }
+    shares_[change.group] = {change.epoch, change.next, change.next};
+    oracles_.mark(change.epoch.value > 1 ? "group_reader.share_taken_over" : "group_reader.share_gained");
+    oracles_.group_gained(member_, change.group, change.epoch, change.next);
+    oracles_.feed_opened(change.group, plan_.self, change.next);
+  }
+
+  std::expected<void, std::string> apply(GroupId group, const log::Transaction& transaction) {
+    if (leaving_) oracles_.complain("group-order", "a transaction was handed to a member that leaves");
+    if (fails_ && choices_.one_in(16)) return std::unexpected(std::string("not now"));
+    pass(group, transaction);
+    return {};
+  }
+  client::Verdict judge(const client::Poison& poison) {
+    const std::uint64_t verdict = choices_.below(4);
+    if (verdict > 1) return client::Verdict::retry;
+    if (verdict == 1) return client::Verdict::stop;
+    pass(poison.partition, poison.transaction);
+    return client::Verdict::skip;
+  }
+  void pass(GroupId group, const log::Transaction& transaction) {
+    Share& share = shares_.at(group);
+    oracles_.group_handed(member_, group, share.epoch, transaction.id);
+    oracles_.fed(group, plan_.self, transaction);
+    share.handed = transaction.id + 1;
+    if (!by_hand_) be_done(group, share, share.handed);
+  }
+  // Before the client reports it.
+  void be_done(GroupId group, Share& share, TxnId next) {
+    share.done = next;
+    oracles_.group_done(member_, group, share.epoch, next);
+  }
+
+  // Works on what it was handed, one piece at a time.
+  void act() {
+    for (auto& [group, share] : shares_) {
+      if (std::exchange(share.stopped, false)) let_go_on(group);
+      if (share.done == share.handed) continue;
+      const std::uint64_t left = share.handed - share.done;
+      const std::uint64_t piece = choices_.one_in(3) ? 1 + choices_.below(left) : left;
+      be_done(group, share, share.done + piece);
+      client_->done(kGroup, group, share.epoch, share.done);
+    }
+    io::Duration pause = choices_.pause(kWorkMean);
+    if (memory_.moves < plan_.moves_max && choices_.one_in(40)) {
+      ++memory_.moves;
+      if (choices_.below(2) == 0) {
+        leave();
+      } else {
+        pause = plan_.patience * 2;  // slower than anybody waits
+      }
+    }
+    clock_.wake_program_at(now() + pause);
+  }
+  // A transaction that it stopped at. What it skips has been handed over, as far as the group is concerned.
+  void let_go_on(GroupId group) {
+    if (client_->resume(kGroup, group, client::Verdict::retry)) oracles_.mark("group_reader.share_resumed");
+  }
+  void leave() {
+    if (std::exchange(leaving_, true)) return;
+    (void)client_->leave(kGroup, plan_.patience * 2, [this](bool known) {
+      oracles_.mark(known ? "group_reader.left" : "group_reader.left_without_a_word");
+      leaving_ = false;
+      join();
+    });
+  }
+
+  void look() {
+    const client::Membership* membership = client_->membership(kGroup);
+    if (membership == nullptr) return;
+    repeats_.tell(membership->repeats(), oracles_);
+    for (const client::ShareState& share : membership->shares()) {
+      oracles_.group_kept(member_, share.partition, share.epoch, share.kept);
+    }
+  }
+
+  SharedClock clock_;
+  io::Ports ports_;
+  MemberPlan plan_;
+  MemberMemory& memory_;
+  Oracles& oracles_;
+  ClientChoices choices_;
+  MemberId member_;
+  std::map<GroupId, Share> shares_;
+  bool by_hand_ = false;
+  bool fails_ = false;
+  bool leaving_ = false;
+  RepeatMarks repeats_;
+  std::optional<client::Client> client_;  // last: its callbacks use all of the above
+};
+
+// ---- the operator -------------------------------------------------------------------------------------------------
+
+class Operator {
+ public:
+  Operator(const OperatorPlan& plan, OperatorMemory& memory, Oracles& oracles, sim::Decisions& decisions)
+      : plan_(plan),
+        memory_(memory),
+        oracles_(oracles),
+        choices_(decisions, kOperatorDraw, plan.self, memory.draws),
+        content_(plan.seed, plan.self, 64),
+        caller_(plan.nodes, plan.self, *plan.call_codec, plan.seed) {
+    ++memory_.lives;
+    memory_.partitions = std::max(memory_.partitions, plan.partitions_from);
+  }
+
+  void run(sim::FiberHost& host) {
+    while (true) {
+      write(host);
+      if (plan_.limits_history) limit_history(host);
+      if (memory_.partitions >= plan_.partitions_total) break;
+      think(host);
+      create(host);
+    }
+    for (std::uint32_t looks = 0; plan_.limits_history && looks < kLooksBack; ++looks) {
+      think(host);
+      limit_history(host);
+    }
+  }
+
+ private:
+  static constexpr io::Duration kTimeout = io::milliseconds(400);
+  static constexpr std::uint32_t kLooksBack = 12;
+
+  void think(sim::FiberHost& host) { host.sleep(choices_.pause(plan_.think_mean)); }
+
+  void limit_history(sim::FiberHost& host) {
+    if (oracles_.group_done_with(GroupId(1)) == TxnId()) return;  // there may be no reader group yet
+    RetentionCall call;
+    call.limits.emplace().bytes_max = std::uint64_t{1} << choices_.below(16);
+    if (choices_.below(2) == 0) call.limits->age_max = io::milliseconds(100);
+    call.limits->once_read = choices_.below(2) == 0;
+    if (choices_.below(3) == 0) {
+      call.group = GroupId(1 + static_cast<std::uint32_t>(choices_.below(memory_.partitions)));
+      call.limits->before = TxnId(1 + choices_.below(200));
+    }
+    const auto limited = caller_.insist<RetentionResult>(host, call, kTimeout);
+    if (!limited) return oracles_.complain("client-refused", "limiting history: " + limited.error().text);
+    look_back(host, GroupId(1 + static_cast<std::uint32_t>(choices_.below(memory_.partitions))));
+  }
+
+  std::expected<FeedResult, CallError> read(sim::FiberHost& host, GroupId group, TxnId from) {
+    const io::Instant until = host.now().monotonic + kTimeout * 8;
+    return caller_.insist<FeedResult>(host, FeedCall{group, from, 4096, {}}, kTimeout, until);
+  }
+
+  void look_back(sim::FiberHost& host, GroupId group) {
+    const auto all = read(host, group, TxnId());
+    if (all || all.error().code != ErrorCode::truncated) return;
+    oracles_.mark("operator.history_is_dropped");
+    const TxnId begins(all.error().limit);
+    const std::string where = "history begins with transaction " + std::to_string(begins.value);
+    if (begins > oracles_.group_done_with(group)) {
+      return oracles_.complain("retention", where + ", and the reader group has not come so far");
+    }
+    const auto rest = read(host, group, begins);
+    if (!rest && rest.error().code == ErrorCode::truncated && rest.error().limit <= begins.value) {
+      return oracles_.complain("retention", where + ", it was said, and then that was refused");
+    }
+    if (!rest || rest->entries.empty()) return;
+    std::optional<TxnId> first;
+    log::for_each_transaction(rest->entries.front().span(), begins, [&](const log::Transaction& transaction) {
+      first = transaction.id;
+      return false;
+    });
+    if (first != begins) oracles_.complain("retention", where + ", it was said, and then came another one");
+  }
+
+  void create(sim::FiberHost& host) {
+    const std::uint32_t more = 1 + static_cast<std::uint32_t>(choices_.below(2));
+    const std::uint32_t total = std::min(memory_.partitions + more, plan_.partitions_total);
+    const auto created = caller_.insist<PartitionsResult>(host, CreatePartitionsCall{total}, kTimeout);
+    if (!created) return oracles_.complain("client-refused", "creating partitions: " + created.error().text);
+    if (created->total < total || created->total > plan_.partitions_total) {
+      return oracles_.complain("partitions", "there are " + std::to_string(created->total) +
+                                                 " partitions after asking for " + std::to_string(total));
+    }
+    memory_.partitions = created->total;
+    oracles_.mark("operator.partition_created");
+  }
+
+  // Fills the partitions that it created; at once, and wherever it asks they may not have been heard of.
+  void write(sim::FiberHost& host) {
+    for (std::uint32_t id = plan_.partitions_from + 1; id <= memory_.partitions; ++id) {
+      const GroupId group(id);
+      OperatorMemory::Stream& stream = memory_.streams[group];
+      if (stream.session == SessionId()) {
+        stream.session = {choices_.bits(), choices_.bits()};
+        oracles_.session_opened(group, stream.session, true);
+      }
+      while (stream.answered < plan_.transactions) append(host, group, stream);
+    }
+  }
+
+  void append(sim::FiberHost& host, GroupId group, OperatorMemory::Stream& stream) {
+    AppendCall call;
+    call.group = group;
+    call.session = stream.session;
+    call.first = Sequence(stream.answered + 1);
+    call.ordered = true;
+    const std::uint64_t left = plan_.transactions - stream.answered;
+    call.count = static_cast<std::uint32_t>(1 + choices_.below(std::min<std::uint64_t>(left, 8)));
+    std::vector<std::byte> block;
+    for (std::uint32_t i = 0; i < call.count; ++i) {
+      const Sequence sequence((std::uint64_t{group.value} << 32) + (call.first + i).value);
+      const std::vector<std::byte> data = content_.of(sequence);
+      log::TransactionInput input;
+      input.header = content_.header_of(sequence);
+      input.data = data;
+      oracles_.submitted(group, stream.session, call.first + i, input);
+      log::append_record(block, input);
+    }
+    call.block = Bytes::copy_of(block);
+    stream.submitted = std::max(stream.submitted, stream.answered + call.count);
+    const auto result = caller_.insist<AppendResult>(host, call, kTimeout);
+    if (!result) return oracles_.complain("client-refused", "an append: " + result.error().text);
+    for (const CommittedRun& run : result->runs) oracles_.acknowledged(group, stream.session, run);
+    stream.answered += call.count;
+  }
+
+  OperatorPlan plan_;
+  OperatorMemory& memory_;
+  Oracles& oracles_;
+  ClientChoices choices_;
+  Content content_;
+  InsistentCaller caller_;
+};
+
+}  // namespace
+
+std::unique_ptr<io::Host> make_group_member(io::Ports& ports, const MemberPlan& plan, MemberMemory& memory,
+                                            Oracles& oracles, sim::Decisions& decisions) {
+  return std::make_unique<MemberProgram>(ports, plan, memory, oracles, decisions);
+}
+
+std::unique_ptr<io::Host> make_operator(io::Ports& ports, const OperatorPlan& plan, OperatorMemory& memory,
+                                        Oracles& oracles, sim::Decisions& decisions) {
+  return std::make_unique<sim::FiberHost>(ports, [plan, &memory, &oracles, &decisions](sim::FiberHost& host) {
+    Operator(plan, memory, oracles, decisions).run(host);
+  });
+}
+
+}  // namespace reel::harness

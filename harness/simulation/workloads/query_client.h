@@ -1,0 +1,37 @@
+// A client that asks partitions' state machines, one question after the other: of the leader, to know all that anybody was told, or
+// of any node, to know what that has. Every answer goes to the oracles.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "harness/simulation/oracles.h"
+#include "sim/decisions.h"
+#include "sim/fiber.h"
+
+namespace reel::harness {
+
+// Survives the client's crashes.
+struct QueryMemory {
+  std::uint32_t operations = 0;  // begun
+  std::uint32_t answered = 0;
+  std::uint32_t lost = 0;  // the client crashed meanwhile
+};
+
+struct QueryPlan {
+  const io::ParcelCodec* call_codec = nullptr;
+  GroupId group{1};
+  std::vector<NodeId> nodes;
+  NodeId self;
+  std::uint32_t operations = 0;
+  io::Duration think_mean = io::milliseconds(30);
+  io::Duration call_timeout = io::milliseconds(400);
+  std::uint64_t seed = 0;
+};
+
+[[nodiscard]] std::unique_ptr<io::Host> make_query_client(io::Ports& ports, const QueryPlan& plan,
+                                                          QueryMemory& memory, Oracles& oracles,
+                                                          sim::Decisions& decisions);
+
+}  // namespace reel::harness
