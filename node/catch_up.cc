@@ -210,6 +210,7 @@ void CatchUp::next_segment() {
 bool CatchUp::on_disk(const io::DiskResult& result, DiskQueue& out) {
   if (snapshot_file_ && snapshot_file_->on_disk(result, out)) {
     if (snapshot_file_->failure()) {
+      leftover_ = snapshot_file_->left_behind();
       step_ = Step::failed;
     } else if (snapshot_file_->done()) {
       sealed_.push_back(snapshot_file_->written());
@@ -224,6 +225,7 @@ bool CatchUp::on_disk(const io::DiskResult& result, DiskQueue& out) {
   }
   if (!segment_ || !segment_->on_disk(result, out)) return false;
   if (segment_->failure()) {
+    leftover_ = segment_->left_behind();
     step_ = Step::failed;
   } else if (segment_->done()) {
     history_ = segment_->end();

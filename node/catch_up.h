@@ -55,6 +55,8 @@ class CatchUp {
   bool on_disk(const io::DiskResult& result, DiskQueue& out);
   // What has become whole and durable since the last call, in order.
   [[nodiscard]] std::vector<segments::Seal> take_sealed() { return std::exchange(sealed_, {}); }
+  // What has failed since the last call, and could not be removed.
+  [[nodiscard]] std::optional<segments::FileName> take_leftover() { return std::exchange(leftover_, {}); }
   bool whole() const { return step_ == Step::whole; }
   // Others had no history up to the snapshot any more.
   bool history_is_gone() const { return history_is_gone_; }
@@ -103,6 +105,7 @@ class CatchUp {
   std::optional<segments::SnapshotWriter> snapshot_file_;
   std::optional<segments::SegmentWriter> segment_;
   std::vector<segments::Seal> sealed_;
+  std::optional<segments::FileName> leftover_;
 };
 
 }  // namespace reel::node

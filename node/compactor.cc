@@ -150,6 +150,7 @@ bool Compactor::on_disk(const io::DiskResult& result, DiskQueue& out) {
   if (segment_ && segment_->on_disk(result, out)) {
     if (segment_->failure()) {
       failure_ = segment_->failure();
+      leftover_ = segment_->left_behind();
       segment_.reset();
       phase_ = Phase::idle;
     } else if (segment_->done()) {
@@ -163,6 +164,7 @@ bool Compactor::on_disk(const io::DiskResult& result, DiskQueue& out) {
   if (!snapshot_->failure() && !snapshot_->done()) return true;
   if (snapshot_->failure()) {
     failure_ = snapshot_->failure();
+    leftover_ = snapshot_->left_behind();
   } else {
     sealed_.push_back(snapshot_->written());
     snapshot_bytes_ = snapshot_->bytes();

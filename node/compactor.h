@@ -76,6 +76,8 @@ class Compactor {
   bool on_disk(const io::DiskResult& result, DiskQueue& out);
   // What has become whole and durable since the last call, in order.
   [[nodiscard]] std::vector<segments::Seal> take_sealed() { return std::exchange(sealed_, {}); }
+  // What has failed since the last call, and could not be removed.
+  [[nodiscard]] std::optional<segments::FileName> take_leftover() { return std::exchange(leftover_, {}); }
   // The last work came to nothing: a sentence, told once.
   [[nodiscard]] std::optional<std::string> take_failure() { return std::exchange(failure_, {}); }
   // Where the last segment ends.
@@ -109,6 +111,7 @@ class Compactor {
   std::optional<segments::SnapshotWriter> snapshot_;  // once it is known how large it may get
   std::vector<std::byte> piece_;
   std::vector<segments::Seal> sealed_;
+  std::optional<segments::FileName> leftover_;
   std::optional<std::string> failure_;
 };
 

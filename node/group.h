@@ -456,6 +456,7 @@ class Group {
   bool mend_from_log(Context& context);
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;
+  void remove_damage_ahead(Context& context);
   void give_up_damaged_snapshots(Context& context);
   bool repair_from_history(Index last, Context& context);
   bool is_before_low_water(Index entry, const Context& context) const;

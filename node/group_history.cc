@@ -277,6 +277,7 @@ void Group::forget_to(Index last, Context& context) {
 bool Group::on_archive(const io::DiskResult& result, Context& context) {
   if (compactor_ && compactor_->on_disk(result, context.out.disk)) {
     keep_sealed(compactor_->take_sealed(), context);
+    if (const auto name = compactor_->take_leftover()) context.archive.add_leftover(*name);
     if (mend_at_ == io::kNever && context.archive.is_damaged(id_)) mend_at_ = context.now.monotonic;
     if (compactor_->take_failure()) {
       note(NoteMark{"group.compaction_failed"}, context);
@@ -295,6 +296,7 @@ bool Group::on_archive(const io::DiskResult& result, Context& context) {
   if (!catch_up_ || !catch_up_->on_disk(result, context.out.disk)) return false;
   if (!resumed && catch_up_->resumed()) note(NoteMark{"group.snapshot_resumed"}, context);
   keep_sealed(catch_up_->take_sealed(), context);
+  if (const auto name = catch_up_->take_leftover()) context.archive.add_leftover(*name);
   return true;
 }
 

@@ -81,14 +81,9 @@ void Group::look_for_damage(Context& context) {
   mend_at_ = context.now.monotonic + options_.election_timeout;
   if (is_loading() || catch_up_ || context.archive.replacing(id_)) return;
   mend_at_ = io::kNever;
+  remove_damage_ahead(context);
   give_up_damaged_snapshots(context);
   const segments::Position& written = compactor_->written();
-  for (const segments::Damage& damage : context.archive.damages(id_)) {
-    const bool beyond = damage.last.value == 0 && damage.first > written.entry.index;
-    if (damage.file.kind == segments::FileKind::segment && beyond) {
-      context.archive.remove(damage.file, context.out.disk);  // its entries are in the log still
-    }
-  }
   const TxnId low_water = context.cluster == nullptr ? TxnId(UINT64_MAX) : context.cluster->low_water(id_);
   const auto what = next_mending(context.archive, id_, written, low_water, mend_behind_);
   if (!what) {
@@ -100,6 +95,19 @@ void Group::look_for_damage(Context& context) {
   mender_.emplace(context.stamp, id_, options_.compactor, *what);
   mends_in_vain_ = 0;
   mend_at_ = mend_ask_at_ = context.now.monotonic;
+}
+
+// Nothing here rests on files of what this node has yet to apply or to pack, and their names are needed for that.
+void Group::remove_damage_ahead(Context& context) {
+  for (const segments::Damage& damage : context.archive.damages(id_)) {
+    const bool ahead = damage.file.kind == segments::FileKind::segment
+                           ? damage.last.value == 0 && damage.first > compactor_->written().entry.index
+                           : damage.file.index > state_.applied();
+    if (!ahead || damage.problem == segments::Problem::unsupported) continue;
+    note(NoteMark{"group.damage_ahead_goes"}, context);
+    context.archive.remove(damage.file, context.out.disk);
+    mend_at_ = context.now.monotonic + options_.election_timeout;  // if the disk refuses: not again at once
+  }
 }
 
 // Those that this node may make anew, or do without.

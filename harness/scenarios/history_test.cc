@@ -165,6 +165,60 @@ TEST(Scenarios, WhoCrashesWhileItIsBroughtUpGoesOn) {
   });
 }
 
+// For each moment of what `begins` starts on a follower: its disk changes nothing for a while, so it removes nothing either. A node
+// that has nothing to write to its journal just then lives through that, and no start tidies up behind it.
+void for_read_only_moments(const std::function<void(Cluster&, Client&, std::uint32_t)>& begins,
+                           const std::function<void(Cluster&, Client&, std::uint32_t)>& expect) {
+  constexpr int kMoments = 50;
+  int survived = 0;
+  for (int moment = 0; moment < kMoments; ++moment) {
+    SCOPED_TRACE("moment " + std::to_string(moment));
+    Cluster cluster({.segment_bytes = kSegmentBytes});
+    expect_run(cluster, [&](Client& client) {
+      (void)next_leader(cluster, client);
+      const std::uint32_t node = cluster.follower(1);
+      begins(cluster, client, node);
+      client.sleep(io::microseconds(150) * moment);
+      cluster.protect_disk(node);
+      client.sleep(io::milliseconds(2));
+      cluster.protect_disk(node, false);
+      if (!cluster.stopped(node).empty()) return;
+      ++survived;
+      expect(cluster, client, node);
+    });
+  }
+  EXPECT_GT(survived, kMoments / 2);
+}
+
+void wait_closely_for(Client& client, const std::function<bool()>& condition) {
+  while (!condition()) client.sleep(io::microseconds(20));
+}
+
+// What a failed attempt has left of a snapshot or of history could hold its name against every later one.
+TEST(Scenarios, WhoCannotRemoveWhatItWasBroughtIsBroughtUpAllTheSame) {
+  for_read_only_moments(
+      [](Cluster& cluster, Client& client, std::uint32_t node) {
+        cluster.crash(node);
+        append_until_compacted(cluster, client, 3);
+        cluster.restart(node);
+        wait_closely_for(client, [&] { return cluster.seen("group.needs_a_snapshot") > 0; });
+      },
+      [](Cluster& cluster, Client& client, std::uint32_t) { expect_agreement(cluster, client, 3); });
+}
+
+// The same of a segment that it made itself: nothing would ever leave its journal again.
+TEST(Scenarios, WhoCannotRemoveHalfASegmentCompactsAllTheSame) {
+  for_read_only_moments(
+      [](Cluster& cluster, Client& client, std::uint32_t node) {
+        commit(client, std::string(kSegmentBytes, 'x'));
+        wait_closely_for(client, [&] { return cluster.applied(node) > 0; });
+      },
+      [](Cluster& cluster, Client& client, std::uint32_t) {
+        client.sleep(io::seconds(1));
+        append_until_compacted(cluster, client, 3);
+      });
+}
+
 // A snapshot was installed over what was newer, and the state went back. Here it is offered, twice and out of order, by a leader whose
 // log begins too late for a follower; and before it has come another node leads, whose log still has everything.
 TEST(Scenarios, S41AStateThatComesTooLateTakesNothingBack) {

@@ -93,6 +93,13 @@ void Archive::add(const Seal& seal) {
   run.insert(behind, &file);
 }
 
+void Archive::add_leftover(const FileName& name) {
+  if (!free(name)) return;
+  broken_.emplace(name, Problem::unreadable);
+  count_damage(name.group, 1);
+  served_.insert(name.group);
+}
+
 bool Archive::free(const FileName& name) const {
   return !files_.contains(name) && !broken_.contains(name) && !drafts_.contains(name) &&
          !leaving_.contains(name);
@@ -213,9 +220,7 @@ void Archive::on_leaving(const Op& op, const io::DiskResult& result, node::DiskQ
     leave(op.key.file, out);
   } else if (result.verb == io::DiskVerb::remove && !ok && result.status != io::DiskStatus::not_found) {
     leaving_.erase(op.key.file);
-    served_.insert(op.key.file.group);
-    broken_.emplace(op.key.file, Problem::unreadable);
-    count_damage(op.key.file.group, 1);
+    add_leftover(op.key.file);
   } else if (leaving.requests == 0) {
     leave(op.key.file, out);
   }

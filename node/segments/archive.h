@@ -92,6 +92,9 @@ class Archive {
 
   // What a writer has written(). Requires that the name is free but for that file.
   void add(const Seal& seal);
+  // What a writer has left_behind(). It counts as damaged, as does whatever cannot be removed, until somebody tries again.
+  // A file that is known here stays what it is.
+  void add_leftover(const FileName& name);
   // Forgets the file at once, whole or damaged, and removes it in the background; nothing happens if there is none.
   void remove(const FileName& name, node::DiskQueue& out);
   // What a writer has written() as a successor takes the place of the file of this name, be that whole, damaged or missing. A

@@ -584,6 +584,24 @@ TEST(Archive, WhatIsLeftOfASuccessorCostsOneAttempt) {
   EXPECT_TRUE(attempt() || attempt());
 }
 
+// Could a file of which nobody knows keep its name until the next boot; or a whole one be taken for such a file?
+TEST(Archive, WhatIsInAWritersWayIsDamageUnlessItIsKnown) {
+  const History history = test_history(4, 30, 900);
+  for (const bool known : {true, false}) {
+    Shelf shelf;
+    SegmentWriter first(kTestStamp, history.group, {}, {30, 1 << 16}, small_blocks());
+    SegmentWriter second(kTestStamp, history.group, {}, {30, 1 << 16}, small_blocks());
+    for (SegmentWriter* writer : {&first, &second}) {
+      shelf.fill(*writer, history, 0, 30);
+      shelf.settle();
+    }
+    if (known) shelf.archive.add(first.written());
+    ASSERT_EQ(second.left_behind(), first.written().summary.name());
+    shelf.archive.add_leftover(*second.left_behind());
+    EXPECT_EQ(shelf.archive.totals().damaged, known ? 0u : 1u);
+  }
+}
+
 // Could an entry of the largest size not fit into a block, or ruin the bound of its file?
 TEST(Archive, TheLargestEntryFits) {
   History history{GroupId(1), {}, {}};

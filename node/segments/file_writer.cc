@@ -228,7 +228,7 @@ void FileWriter::give_up(std::string why, node::DiskQueue& out) {
   if (awaited_.empty()) clean_up(out);
 }
 
-// One step of removing what there is. An error changes nothing: the next boot removes what is left.
+// One step of removing what there is. An error does not hold it up.
 void FileWriter::clean_up(node::DiskQueue& out) {
   if (open_) return submit(Step::cleaning_up, io::DiskVerb::close, out);
   if (there_) return submit(Step::cleaning_up, io::DiskVerb::remove, out);
@@ -246,6 +246,9 @@ bool FileWriter::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   if (result.verb == io::DiskVerb::read) {
     reader_->take(result);
   } else if (result.status != io::DiskStatus::ok) {
+    const bool stays = result.status == io::DiskStatus::exists ||
+                       (result.verb == io::DiskVerb::remove && result.status != io::DiskStatus::not_found);
+    if (stays && !successor_) left_behind_ = seal_.summary.name();
     // One that an error has left behind would be in the way of each attempt.
     if (successor_ && result.status == io::DiskStatus::exists) there_ = true;
     if (why_.empty())

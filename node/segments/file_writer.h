@@ -4,7 +4,7 @@
 //
 // The file has the length that a bound of its content asks for; what is not used of it stays a hole. When something
 // fails, what was made is removed first, as far as the disk allows, and then failure() says so: the same file may
-// be tried again.
+// be tried again, once what was left_behind() is gone.
 #pragma once
 
 #include <deque>
@@ -62,6 +62,9 @@ class FileWriter {
 
   bool done() const { return step_ == Step::done; }
   const std::optional<std::string>& failure() const { return failure_; }
+  // After a failure: the file, if it could not be removed or was there before (Archive::add_leftover). Never a successor:
+  // the next one removes that.
+  const std::optional<FileName>& left_behind() const { return left_behind_; }
   const Seal& written() const { return seal_; }  // what lies there, when done(); its blocks also before
 
  private:
@@ -118,6 +121,7 @@ class FileWriter {
   std::vector<Awaited> awaited_;
   std::string why_;  // not empty: this came to nothing
   std::optional<std::string> failure_;
+  std::optional<FileName> left_behind_;
 };
 
 }  // namespace reel::segments

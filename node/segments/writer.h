@@ -52,6 +52,7 @@ class SegmentWriter {
   const Position& end() const { return end_; }  // behind the last entry that was added
   bool done() const { return file_.done(); }
   const std::optional<std::string>& failure() const { return file_.failure(); }
+  const std::optional<FileName>& left_behind() const { return file_.left_behind(); }
   const Seal& written() const { return file_.written(); }  // when done(): for Archive::add
 
  private:
@@ -100,6 +101,7 @@ class SnapshotWriter {
   std::uint32_t blocks() const { return file_.written().summary.blocks; }
   bool done() const { return file_.done(); }
   const std::optional<std::string>& failure() const { return file_.failure(); }
+  const std::optional<FileName>& left_behind() const { return file_.left_behind(); }
   const Seal& written() const { return file_.written(); }
 
  private:
