@@ -146,6 +146,7 @@ TEST(Archive, ReadsAheadForOtherNodesAsFarAsItLasts) {
   const History history = test_history(4, kFiles * kEntries, 900);
   Shelf writing;
   std::vector<Summary> files;
+  files.reserve(kFiles);
   for (std::size_t i = 0; i < kFiles; ++i)
     files.push_back(writing.write(history, i * kEntries, (i + 1) * kEntries, small_blocks()).summary);
   for (const std::size_t readers : {std::size_t{1}, kFiles}) {
