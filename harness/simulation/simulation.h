@@ -135,17 +135,9 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void add_client(NodeId id, sim::HostFactory factory, io::Rights more = io::Rights::none);
 
   void advance(io::Instant until);
-  template <class Predicate>
-  bool advance_while(const Predicate& keep_going, io::Instant limit);
   void storm();
   void end_load();
   bool over() const;  // failed, or as far as it was told to go
-  void heal_and_settle();
-  bool clients_done() const;
-  bool operator_done() const;
-  bool core_agrees() const;
-  bool is_lost_in_core(GroupId group, TxnId next) const;
-  bool history_may_heal(NodeId node, GroupId group) const;
   bool nobody_needs_the_memory_of(NodeId node) const;
   void judge();
   void judge_transactions();
@@ -155,7 +147,27 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool is_deliberate(std::string_view mark) const;
   void check();
   sim::FaultPlan draw_plan();
+
+  // simulation_liveness.cc
+  struct Laggard {
+    const char* what;
+    NodeId node;    // none: it is a client
+    GroupId group;  // none: all of them
+  };
+  template <class Predicate>
+  bool advance_while(const Predicate& keep_going, io::Instant limit);
+  void heal_and_settle();
+  template <class Visit>
+  void for_each_asking_client(const Visit& visit) const;
+  bool clients_done() const;
+  bool operator_done() const;
+  std::optional<Laggard> first_laggard() const;
+  bool is_lost_in_core(GroupId group, TxnId next) const;
+  bool history_may_heal(NodeId node, GroupId group) const;
   std::string who_waits() const;
+  std::string unanswered_clients() const;
+  std::string reader_positions(GroupId group) const;
+  std::string core_state(GroupId only) const;
   bool something_was_destroyed() const;
   bool waits_for_the_silent() const;
   bool is_ruled_out_by_core(GroupId group, EntryId entry) const;

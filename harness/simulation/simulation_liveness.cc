@@ -1,0 +1,322 @@
+// The second phase of a run: a core heals, and must answer every request and agree within a bound. What it
+// cannot do for want of those who stay broken is told apart from being stuck.
+#include <algorithm>
+
+#include "harness/simulation/simulation.h"
+
+namespace reel::harness {
+namespace {
+
+// How long the healed core may take to answer everything and to agree, for each unit of `scale`: that multiplies what clients have
+// left to ask, and how long they think.
+constexpr io::Duration kSettleMax = io::seconds(120);
+// Where nobody promises that it can: what it does wrong, it does soon.
+constexpr io::Duration kSettleUnbounded = io::seconds(10);
+
+}  // namespace
+
+// As World::run_while.
+template <class Predicate>
+bool Simulation::advance_while(const Predicate& keep_going, io::Instant limit) {
+  if (!between_events_) return world_->run_while(keep_going, limit);
+  while (!over() && world_->next_time() <= limit) {
+    if (!keep_going()) return true;
+    world_->step();
+    stopped_ = !between_events_();
+  }
+  if (stopped_) return false;
+  world_->run_until(limit);
+  return !world_->failed() && !keep_going();
+}
+
+// The operator has created and filled its partitions.
+bool Simulation::operator_done() const {
+  if (!operator_memory_ || !operator_takes_part_) return true;
+  if (std::max(operator_memory_->partitions, partitions_) < total_) return false;
+  for (std::uint32_t group = partitions_ + 1; group <= total_; ++group) {
+    const auto stream = operator_memory_->streams.find(GroupId(group));
+    if (stream == operator_memory_->streams.end()) return false;
+    if (stream->second.answered < capped(shape_.group_transactions)) return false;
+  }
+  return true;
+}
+
+// visit(what it is called, its operations that have ended, all that it has to make)
+template <class Visit>
+void Simulation::for_each_asking_client(const Visit& visit) const {
+  const auto each_of = [&](const char* name, const auto& memories, std::uint64_t operations) {
+    for (const auto& memory : memories) visit(name, memory->answered + memory->lost, capped(operations));
+  };
+  each_of("a log client", log_memories_, shape_.log_operations);
+  each_of("a lock client", lock_memories_, shape_.lock_operations);
+  each_of("a teller", bank_memories_, shape_.bank_operations);
+  each_of("a list client", list_memories_, shape_.list_operations);
+  each_of("a view client", view_memories_, shape_.view_operations);
+  each_of("a query client", query_memories_, shape_.query_operations);
+}
+
+bool Simulation::clients_done() const {
+  for (const auto& memory : append_memories_) {
+    if (memory->answered.value < memory->total) return false;
+  }
+  bool done = true;
+  for_each_asking_client(
+      [&](const char*, std::uint64_t ended, std::uint64_t all) { done = done && ended >= all; });
+  return done && operator_done();
+}
+
+// Nothing, if everybody in the core has applied everything that is committed, and readers have seen it.
+std::optional<Simulation::Laggard> Simulation::first_laggard() const {
+  std::vector<TxnId> high_water(total_);
+  const std::uint32_t there = operator_memory_ && !operator_takes_part_ ? partitions_ : total_;
+  for (const NodeId id : core_) {
+    const node::Driver* replica = driver(id);
+    if (replica == nullptr || !replica->node().ready()) return Laggard{"a node does not serve", id, {}};
+    for (std::uint32_t id_of_group = 1; id_of_group <= there; ++id_of_group) {
+      const node::Group* group = replica->node().group(GroupId(id_of_group));
+      if (group == nullptr) return Laggard{"a node lacks a partition", id, GroupId(id_of_group)};
+      if (group->state().applied() < oracles_->committed(group->id()))
+        return Laggard{"a replica is behind", id, group->id()};
+      for (const raft::Fault& fault : group->core().faults()) {  // whatever can heal has healed
+        if (is_whole_in_core(group->id(), group->core().at(fault.index)->id()))
+          return Laggard{"a damaged entry is not repaired", id, group->id()};
+      }
+      if (history_may_heal(id, group->id()))
+        return Laggard{"a damaged segment is not mended", id, group->id()};
+      high_water[id_of_group - 1] = std::max(high_water[id_of_group - 1], group->state().next_id());
+    }
+  }
+  for (const auto& reader : reader_memories_) {
+    const bool behind = reader->position < high_water[reader->group.value - 1];
+    if (reader->takes_part && behind && !is_lost_in_core(reader->group, reader->position))
+      return Laggard{"a reader is behind", {}, reader->group};
+  }
+  for (std::uint32_t group = 1; group <= total_ && group_is_read_; ++group) {
+    const TxnId next = oracles_->group_done_with(GroupId(group));
+    if (next < high_water[group - 1] && !is_lost_in_core(GroupId(group), next))
+      return Laggard{"the reader group is behind", {}, GroupId(group)};
+  }
+  for (const auto& memory : view_memories_) {
+    for (const auto& [group, next] : memory->applied) {
+      const bool behind = next < high_water[group.value - 1];
+      if (!memory->closed && behind && !is_lost_in_core(group, next))
+        return Laggard{"a view is behind", {}, group};
+    }
+  }
+  return std::nullopt;
+}
+
+// The segment with this transaction is damaged or missing on all who are left, though nobody could know when the last one that
+// had it whole went for good: whoever reads there gets no further.
+bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
+  // What nothing has destroyed, and nobody has taken along, the nodes have dropped themselves.
+  if (core_.size() == voters_.size() && !something_was_destroyed()) return false;
+  return std::all_of(core_.begin(), core_.end(), [&](NodeId id) {
+    const node::Node& node = driver(id)->node();
+    if (next >= node.group(group)->state().first_id() || node.archive()->replacing(group)) return false;
+    const std::vector<segments::Summary> files = node.archive()->files(group, segments::FileKind::segment);
+    const auto file = std::find_if(files.begin(), files.end(), [next](const segments::Summary& one) {
+      return one.begin.next_id <= next && next < one.end.next_id;
+    });
+    if (file == files.end()) return true;
+    const std::vector<segments::Damage> damages = node.archive()->damages(group);
+    return std::any_of(damages.begin(), damages.end(),
+                       [&](const segments::Damage& damage) { return damage.file == file->name(); });
+  });
+}
+
+// Has it damage in its segments that somebody in the core could mend?
+bool Simulation::history_may_heal(NodeId node, GroupId group) const {
+  const std::vector<segments::Damage> damages = driver(node)->node().archive()->damages(group);
+  for (const segments::Damage& damage : damages) {
+    if (damage.file.kind != segments::FileKind::segment) continue;
+    if (damage.first == Index()) {
+      // Of a seal or the index. A file is made anew as a whole: this heals by itself, or together with the content that is damaged.
+      const auto is_of_content = [&](const segments::Damage& other) {
+        return other.file == damage.file && other.first != Index();
+      };
+      if (std::ranges::none_of(damages, is_of_content)) return true;
+      continue;
+    }
+    const bool held = damage.last != Index() && std::any_of(core_.begin(), core_.end(), [&](NodeId other) {
+                        const node::Driver* replica = other == node ? nullptr : driver(other);
+                        if (replica == nullptr || replica->node().archive() == nullptr) return false;
+                        return replica->node().archive()->holds(group, damage.first, damage.last);
+                      });
+    if (held) return true;
+  }
+  return false;
+}
+
+void Simulation::heal_and_settle() {
+  // In a calm run nothing breaks, not even for good.
+  core_ = options_.setting == Setting::calm ? voters_ : ledger_.pick_core(world_->decisions(), voters_);
+  noticed_->storm_is_over();
+  if (priorities_) priorities_->end();
+  std::vector<NodeId> healed = core_;
+  for (const NodeId client : clients_) {
+    if (takes_part(client)) healed.push_back(client);  // healing starts who is down
+  }
+  faults_->heal(healed);
+  const bool bounded = options_.mode == Mode::bounded;
+  const io::Instant bound = world_->time() + (bounded ? kSettleMax * options_.scale : kSettleUnbounded);
+  const io::Instant limit = std::min(bound, stop_at_.value_or(bound));
+  const auto waiting = [this] { return !clients_done() || first_laggard(); };
+  bool done = advance_while(waiting, limit);
+  // A log client insists on its read: it gets no further while only the silent have that history whole.
+  const auto reads_what_is_lost = [this](const auto& memory) {
+    return memory->answered + memory->lost < memory->operations && !first_laggard() &&
+           is_lost_in_core(LogClientPlan().group, memory->position);
+  };
+  if (!done && !over() && bounded &&
+      (waits_for_the_silent() || std::ranges::any_of(log_memories_, reads_what_is_lost)))
+    done = widen_core(healed, waiting);
+  settled_ = done;
+  // Crashes alone leave nothing that all voters together could not decide.
+  if (!done && !over() && something_was_destroyed() && waits_for_the_silent()) {
+    noticed_->marked("harness.a_group_waits_for_an_operator", world_->time());
+    return;
+  }
+  if (!done && !over() && bounded) world_->fail("liveness", "liveness", who_waits());
+}
+
+bool Simulation::something_was_destroyed() const {
+  return std::ranges::any_of(ledger_.bookings(), [](const sim::Booking& booking) {
+    return booking.loss == sim::LossClass::damage || booking.loss == sim::LossClass::content ||
+           booking.loss == sim::LossClass::amnesia;
+  });
+}
+
+// Whether a group of the core has an entry that nobody in the core can read, and too few of it know that it was never
+// acknowledged: it has to wait for who is out of the core (recovery.md, correction 2).
+bool Simulation::waits_for_the_silent() const {
+  for (const NodeId id : core_) {
+    const node::Driver* replica = driver(id);
+    if (replica == nullptr) continue;
+    for (std::uint32_t number = 1; number <= total_; ++number) {
+      const node::Group* group = replica->node().group(GroupId(number));
+      if (group == nullptr) continue;
+      for (const raft::Fault& fault : group->core().faults()) {
+        const EntryId entry = group->core().at(fault.index)->id();
+        if (!is_whole_in_core(group->id(), entry) && !is_ruled_out_by_core(group->id(), entry)) return true;
+      }
+    }
+  }
+  return false;
+}
+
+bool Simulation::is_whole_in_core(GroupId group, EntryId entry) const {
+  return std::any_of(core_.begin(), core_.end(), [&](NodeId id) {
+    const node::Driver* replica = driver(id);
+    const node::Group* there = replica == nullptr ? nullptr : replica->node().group(group);
+    if (there == nullptr) return false;
+    if (entry.index <= there->core().base().index) return true;  // in its history
+    const auto held = there->core().at(entry.index);
+    return held && held->id() == entry && there->core().fault_at(entry.index) == nullptr;
+  });
+}
+
+// So many who have forgotten nothing lack it that no majority can have held it.
+bool Simulation::is_ruled_out_by_core(GroupId group, EntryId entry) const {
+  const auto lacking = std::ranges::count_if(core_, [&](NodeId id) {
+    const node::Driver* replica = driver(id);
+    const node::Group* there = replica == nullptr ? nullptr : replica->node().group(group);
+    if (there == nullptr || there->core().condition() == raft::Condition::forgetful) return false;
+    const auto held = there->core().at(entry.index);
+    return !held || held->id() != entry;
+  });
+  return 2 * lacking >= std::ssize(voters_);
+}
+
+// An operator brings back everybody who is not lost.
+template <class Predicate>
+bool Simulation::widen_core(std::vector<NodeId> healed, const Predicate& waiting) {
+  noticed_->marked("harness.a_group_waits_for_the_silent", world_->time());
+  for (const NodeId voter : voters_) {
+    if (ledger_.lost(voter) || std::find(core_.begin(), core_.end(), voter) != core_.end()) continue;
+    core_.push_back(voter);
+    healed.push_back(voter);
+  }
+  std::sort(core_.begin(), core_.end());
+  faults_->widen(healed);
+  const io::Instant bound = world_->time() + kSettleMax * options_.scale;
+  return advance_while(waiting, std::min(bound, stop_at_.value_or(bound)));
+}
+
+// For whoever has to find out why nothing moves: who waits, and where every node of the core is. What stands before the first
+// semicolon is the signature (trial.h): a campaign keeps one seed of each, and the shrinker does not slip from one to another.
+std::string Simulation::who_waits() const {
+  const std::optional<Laggard> laggard = clients_done() ? first_laggard() : std::nullopt;
+  if (!laggard)
+    return "the healed core did not answer every request within the bound" + unanswered_clients() +
+           core_state({});
+  std::string text = std::string("the healed core did not agree within the bound: ") + laggard->what;
+  if (laggard->node == NodeId()) {
+    text += reader_positions(laggard->group);
+  } else {
+    text += "; it is node " + std::to_string(laggard->node.value);
+  }
+  return text + core_state(laggard->group);
+}
+
+std::string Simulation::unanswered_clients() const {
+  std::string text;
+  for (std::size_t i = 0; i < append_memories_.size(); ++i) {
+    const AppendMemory& memory = *append_memories_[i];
+    if (memory.answered.value >= memory.total) continue;
+    text += "; client " + std::to_string(kFirstClient + i) + " answered " +
+            std::to_string(memory.answered.value) + " of " + std::to_string(memory.total) + " (submitted " +
+            std::to_string(memory.submitted.value) + ")";
+  }
+  for_each_asking_client([&](const char* name, std::uint64_t ended, std::uint64_t all) {
+    if (ended < all)
+      text += std::string("; ") + name + " answered " + std::to_string(ended) + " of " + std::to_string(all);
+  });
+  if (!operator_done()) {
+    text += "; the operator knows of " + std::to_string(operator_memory_->partitions) + " of " +
+            std::to_string(total_) + " partitions";
+  }
+  return text;
+}
+
+// Requires that the core serves the group.
+std::string Simulation::reader_positions(GroupId group) const {
+  const TxnId end = driver(core_.front())->node().group(group)->state().next_id();
+  std::string text =
+      "; group " + std::to_string(group.value) + " has " + std::to_string(end.value) + " transactions";
+  if (group_is_read_)
+    text += ", the reader group is done with " + std::to_string(oracles_->group_done_with(group).value);
+  for (const auto& reader : reader_memories_) {
+    if (reader->takes_part && reader->group == group)
+      text += ", a reader is at " + std::to_string(reader->position.value);
+  }
+  for (const auto& memory : view_memories_) {
+    const auto view = memory->applied.find(group);
+    if (!memory->closed && view != memory->applied.end())
+      text += ", a view is at " + std::to_string(view->second.value);
+  }
+  return text;
+}
+
+// Of one group; of all, if none is named.
+std::string Simulation::core_state(GroupId only) const {
+  std::string text;
+  for (const NodeId id : core_) {
+    const node::Driver* replica = driver(id);
+    text += "; node " + std::to_string(id.value);
+    if (replica == nullptr || !replica->node().ready()) {
+      text += replica == nullptr ? " is down" : " is not ready";
+      continue;
+    }
+    for (const GroupStatus& group : replica->node().status().groups) {
+      if (only != GroupId() && group.group != only) continue;
+      text += " [group " + std::to_string(group.group.value) + " " + name_of(group.role) + " term " +
+              std::to_string(group.term.value) + " leader " + std::to_string(group.leader.value) +
+              " commit " + std::to_string(group.commit.value) + " applied " +
+              std::to_string(group.applied.value) + " last " + std::to_string(group.last.value) + "]";
+    }
+  }
+  return text;
+}
+
+}  // namespace reel::harness
