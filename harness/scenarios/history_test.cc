@@ -168,7 +168,7 @@ TEST(Scenarios, WhoCrashesWhileItIsBroughtUpGoesOn) {
 // For each moment of what `begins` starts on a follower: its disk changes nothing for a while, so it removes nothing either. A node
 // that has nothing to write to its journal just then lives through that, and no start tidies up behind it.
 void for_read_only_moments(const std::function<void(Cluster&, Client&, std::uint32_t)>& begins,
-                           const std::function<void(Cluster&, Client&, std::uint32_t)>& expect) {
+                           const std::function<void(Cluster&, Client&)>& expect) {
   constexpr int kMoments = 50;
   int survived = 0;
   for (int moment = 0; moment < kMoments; ++moment) {
@@ -184,15 +184,13 @@ void for_read_only_moments(const std::function<void(Cluster&, Client&, std::uint
       cluster.protect_disk(node, false);
       if (!cluster.stopped(node).empty()) return;
       ++survived;
-      expect(cluster, client, node);
+      expect(cluster, client);
     });
   }
   EXPECT_GT(survived, kMoments / 2);
 }
 
-void wait_closely_for(Client& client, const std::function<bool()>& condition) {
-  while (!condition()) client.sleep(io::microseconds(20));
-}
+constexpr io::Duration kClosely = io::microseconds(20);
 
 // What a failed attempt has left of a snapshot or of history could hold its name against every later one.
 TEST(Scenarios, WhoCannotRemoveWhatItWasBroughtIsBroughtUpAllTheSame) {
@@ -201,9 +199,9 @@ TEST(Scenarios, WhoCannotRemoveWhatItWasBroughtIsBroughtUpAllTheSame) {
         cluster.crash(node);
         append_until_compacted(cluster, client, 3);
         cluster.restart(node);
-        wait_closely_for(client, [&] { return cluster.seen("group.needs_a_snapshot") > 0; });
+        wait_for(client, [&] { return cluster.seen("group.needs_a_snapshot") > 0; }, kClosely);
       },
-      [](Cluster& cluster, Client& client, std::uint32_t) { expect_agreement(cluster, client, 3); });
+      [](Cluster& cluster, Client& client) { expect_agreement(cluster, client, 3); });
 }
 
 // The same of a segment that it made itself: nothing would ever leave its journal again.
@@ -211,9 +209,9 @@ TEST(Scenarios, WhoCannotRemoveHalfASegmentCompactsAllTheSame) {
   for_read_only_moments(
       [](Cluster& cluster, Client& client, std::uint32_t node) {
         commit(client, std::string(kSegmentBytes, 'x'));
-        wait_closely_for(client, [&] { return cluster.applied(node) > 0; });
+        wait_for(client, [&] { return cluster.applied(node) > 0; }, kClosely);
       },
-      [](Cluster& cluster, Client& client, std::uint32_t) {
+      [](Cluster& cluster, Client& client) {
         client.sleep(io::seconds(1));
         append_until_compacted(cluster, client, 3);
       });

@@ -33,8 +33,9 @@ inline void for_seeds(const std::function<void(std::uint64_t)>& scenario) {
   }
 }
 
-inline void wait_for(Client& client, const std::function<bool()>& condition) {
-  while (!condition()) client.sleep(io::milliseconds(5));
+inline void wait_for(Client& client, const std::function<bool()>& condition,
+                     io::Duration interval = io::milliseconds(5)) {
+  while (!condition()) client.sleep(interval);
 }
 
 // Waits until somebody else than `not_this` leads; who does.
