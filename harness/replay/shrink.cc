@@ -33,7 +33,9 @@ constexpr std::array<std::uint64_t, 4> kWorlds{1, 3, 8, 24};
 constexpr double kShareOfParts = 0.5;
 // Of what a client chooses one after the other, so many are cut out at once. A request that takes more stays.
 constexpr std::uint64_t kStretchMax = 12;
+constexpr std::uint32_t kNodesEnough = 3;
 constexpr std::uint64_t kWorldsForTiming = 8;
+constexpr std::uint64_t kWorldsForLinks = 24;
 constexpr std::uint64_t kWorldsForKinds = 4;
 // Other seeds, of clusters of the same workload, that are hunted for the same failure without timing noise.
 constexpr std::uint64_t kSeedsHunted = 120;
@@ -82,7 +84,6 @@ class Shrinker {
     if (first.end == TrialEnd::passed)
       return std::unexpected("the run does not fail: there is nothing to shrink");
     signature_ = signature_of(first.failure);
-    keeps_workload_ = first.failure.oracle == "liveness";
     long_run_ = first.events > kLongRun;
     limits_.events_max = first.events * kEventsFactor + kEventsSpare;
     // What goes on for ever does so at its first few million events as well as at its last.
@@ -231,9 +232,16 @@ class Shrinker {
       cut_time();
       drop_clients();
       drop_programs();
+      drop_nodes();
     }
     pass_ = "timing";
     quiet_timing();
+    // Whatever that takes: among the single choices of a large run any budget is lost.
+    worlds_ = 1;
+    do {
+      changed_ = false;
+      drop_parts();
+    } while (changed_ && !spent());
     // Choices that are kept one by one are the same in every world: so they wait until other worlds have given what they have.
     share_ = kShareOfParts;
     in_rounds([this] { drop_parts(); });
@@ -275,6 +283,10 @@ class Shrinker {
     Trial candidate = current_;
     for (const Choice kind : kTiming) candidate.options.cuts.neutral.set(index_of(kind));
     if (adopt(candidate, kWorldsForTiming)) return;
+    // That some links are slow is a choice for each of them, and not one for each parcel.
+    Trial uneven = candidate;
+    uneven.options.cuts.neutral.reset(index_of(Choice::net_base));
+    if (!current_.options.cuts.neutral[index_of(Choice::net_base)] && adopt(uneven, kWorldsForLinks)) return;
     pass_ = "other seeds";
     const io::Instant time_max = limits_.time_max;
     limits_.time_max = std::max(time_max, io::Instant{} + kHuntMin);
@@ -286,7 +298,7 @@ class Shrinker {
     for (std::uint64_t i = 0; i < candidates.size(); ++i) {
       SimulationOptions& options = candidates[i].options;
       options.seed = io::keyed_hash(current_.options.seed, {kHunted, i});
-      options.nodes = std::min(nodes_, 3u);
+      options.nodes = std::min(nodes_, kNodesEnough);
       if (i % 2 == 1 && options.setting == Setting::normal) options.setting = Setting::harsh;
     }
     if (adopt_first(std::move(candidates))) return learn();
@@ -295,15 +307,15 @@ class Shrinker {
     neutralise(kTiming);
   }
 
-  // A client that always chooses the same may never come to its end, whatever the cluster does: in a run that is said to be
-  // stuck, clients keep their choices.
-  bool may_go(Choice kind) const { return kind != Choice::workload || !keeps_workload_; }
-
+  // All at once first: of most kinds a run makes no choice that matters, and each would cost a whole run.
   template <class Kinds>
   void neutralise(const Kinds& kinds) {
     pass_ = "kinds of choices";
+    Trial all = current_;
+    for (const Choice kind : kinds) all.options.cuts.neutral.set(index_of(kind));
+    if ((all.options.cuts.neutral ^ current_.options.cuts.neutral).count() > 1 && adopt(all, 1)) return;
     for (const Choice kind : kinds) {
-      if (current_.options.cuts.neutral[index_of(kind)] || !may_go(kind) || spent()) continue;
+      if (current_.options.cuts.neutral[index_of(kind)] || spent()) continue;
       Trial candidate = current_;
       candidate.options.cuts.neutral.set(index_of(kind));
       (void)adopt(candidate, std::max(worlds_, kWorldsForKinds));
@@ -376,7 +388,9 @@ class Shrinker {
       candidates.push_back(current_);
       candidates.back().options.nodes = fewer;
     }
-    (void)adopt_any(candidates);
+    // Hardly any failure needs more, and nothing makes all later candidates so much cheaper.
+    if (!adopt_any(candidates) && nodes > kNodesEnough)
+      (void)adopt(candidates[kNodesEnough - 1], kWorlds.back());
   }
 
   void drop_knobs() {
@@ -411,7 +425,7 @@ class Shrinker {
   // Of one kind, those choices that the failure needs; the others are neutral.
   void drop_choices(Choice kind) {
     pass_ = name_of(kind);
-    if (!may_go(kind) || spent()) return;
+    if (spent()) return;
     std::vector<sim::Override> chosen;
     for (const sim::Override& draw : draws()) {
       if (draw.key.kind == kind) chosen.push_back(draw);
@@ -471,7 +485,6 @@ class Shrinker {
   std::uint64_t worlds_ = 1;
   std::uint64_t respins_ = 0;  // no world is tried for two candidates
   bool changed_ = false;
-  bool keeps_workload_ = false;
   bool long_run_ = false;
   const char* pass_ = "";
   std::vector<sim::Override> drawn_;

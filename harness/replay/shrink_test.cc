@@ -184,9 +184,29 @@ TEST(Shrink, LeavesLittleOfWhatClientsChoose) {
   EXPECT_LE(shrunk->after.decisions, 5u);  // six stay unless stretches are cut out
 }
 
-// Clients whose choices are all neutral could give up every request, or never end: no run would lose their choices then.
+// All that its clients choose while they wait for two minutes could stay; or what is left could be stuck by the cuts alone.
+TEST(Shrink, LeavesLittleOfARunThatIsStuck) {
+  Tampering tampering;
+  tampering.replies = withhold_shares;
+  SimulationOptions stuck = seeded(1, Setting::normal, Workload::groups);
+  stuck.nodes = 1;
+  ShrinkOptions options;
+  options.runs_max = 60;
+  options.seconds_max = 0;
+  options.jobs = 2;
+  const auto shrunk = shrink(failing(tampering, stuck), options);
+  ASSERT_TRUE(shrunk.has_value()) << shrunk.error();
+  EXPECT_TRUE(shrunk->signature.ends_with("the reader group is behind")) << shrunk->signature;
+  EXPECT_LE(shrunk->after.decisions, 20u);
+  EXPECT_FALSE(Simulation(shrunk->trial.options, shrunk->trial.overrides).run().failure.has_value());
+}
+
+// Clients whose choices are all neutral could give up every request, or never end: no run would lose their choices then, and one
+// that is stuck would seem to be so still without its bug.
 TEST(Shrink, ClientsThatChooseNothingGetTheirWorkDone) {
-  for (const Workload workload : {Workload::locks, Workload::bank, Workload::lists, Workload::views}) {
+  for (const Workload workload :
+       {Workload::locks, Workload::bank, Workload::lists, Workload::views, Workload::append, Workload::feed,
+        Workload::log, Workload::groups, Workload::machines, Workload::overload}) {
     SimulationOptions options = seeded(1, Setting::normal, workload);
     options.cuts.neutral.set(static_cast<std::size_t>(sim::Choice::workload));
     options.cuts.plan.emplace();

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <map>
 #include <span>
+#include <utility>
 
 #include "harness/simulation/moments.h"
 #include "node/describe.h"
@@ -128,6 +129,8 @@ void SpaceTime::on_received(NodeId self, const node::ReceivedParcel& received) {
                        std::holds_alternative<TimeoutNow>(message.body);
     const bool holds =
         std::holds_alternative<AppendReply>(message.body) && std::get<AppendReply>(message.body).accepted;
+    // Answers to heartbeats would be all that is seen of a run that is stuck.
+    if (holds && std::exchange(held_[{received.from, message.group, message.term}], text) == text) continue;
     add(self, text, votes ? Weight::decision : holds ? Weight::answer : Weight::traffic, received.from);
   }
 }

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "harness/replay/trial.h"
@@ -52,6 +54,8 @@ class SpaceTime final : private sim::Observer, private node::StepObserver {
   Simulation& simulation_;
   std::vector<NodeId> columns_;
   std::vector<Row> rows_;
+  std::map<std::tuple<NodeId, GroupId, Term>, std::string>
+      held_;                 // what a follower has last said that it holds
   std::size_t dropped_ = 0;  // rows of little weight, long before the end
 };
 

@@ -46,6 +46,21 @@ TEST(SpaceTime, ShowsElectionsMessagesAndTheFailure) {
   }
 }
 
+// What goes on for ever in a run that is stuck could be lost among heartbeats.
+TEST(SpaceTime, ShowsWhatAStuckRunRepeats) {
+  Tampering tampering;
+  tampering.replies = withhold_shares;
+  SimulationOptions options = harsh(1);
+  options.setting = Setting::calm;
+  options.workload = Workload::groups;
+  options.nodes = 3;
+  options.cuts.requests = 3;
+  const std::string text = draw_space_time({options, {}, tampering.between()}, {});
+  EXPECT_NE(text.find("> report"), std::string::npos) << text;
+  EXPECT_NE(text.find("the reader group is behind"), std::string::npos) << text;
+  EXPECT_EQ(text.find("holds"), std::string::npos) << text;
+}
+
 // Watching could change the run that is watched.
 TEST(SpaceTime, ChangesNothing) {
   Simulation watched(harsh(2));

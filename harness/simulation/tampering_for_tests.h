@@ -42,6 +42,11 @@ class TamperedService final : public io::Service {
   std::function<void(ClientReply&)> tamper_;
 };
 
+// No member of a reader group hears of its partitions: the run is stuck, while all nodes are well.
+inline void withhold_shares(ClientReply& reply) {
+  if (auto* result = std::get_if<ReaderGroupResult>(&reply)) result->shares.clear();
+}
+
 // Keeps every life's tampered ports until the run is over.
 class Tampering {
  public:
