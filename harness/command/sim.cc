@@ -12,6 +12,7 @@
 #include "harness/command/command.h"
 #include "harness/command/simulation_flags.h"
 #include "harness/process/progress.h"
+#include "harness/replay/exploration.h"
 #include "harness/replay/recording.h"
 
 namespace reel::harness {
@@ -20,6 +21,7 @@ namespace {
 struct SimCommand {
   SimulationFlags flags;
   SeedFlags which;
+  std::string like;
   std::string seeds;
   double minutes = 0;
   std::uint32_t jobs = 0;
@@ -36,9 +38,11 @@ struct SimCommand {
   std::size_t last_events = 0;
   std::string traces;
   std::string of_campaigns;  // a flag that was given, and means nothing to a single run
+  std::string of_the_run;    // one that a trace has settled
 
   Exit run() const;
-  Exit run_one(const SimulationOptions& options) const;
+  Exit run_one(const SimulationOptions& options, const std::vector<sim::Override>& overrides = {}) const;
+  Exit run_like() const;
   CampaignOptions campaign() const;
 };
 
@@ -190,18 +194,21 @@ CampaignOptions SimCommand::campaign() const {
   return options;
 }
 
-Exit SimCommand::run_one(const SimulationOptions& options) const {
+Exit SimCommand::run_one(const SimulationOptions& options,
+                         const std::vector<sim::Override>& overrides) const {
   RunReport run;
   bool is_first = true;
   const Play play = [&](const SimulationOptions& one) {
-    if (!std::exchange(is_first, false)) return simulate(one);
-    if (trace.empty()) return run = simulate(one);
-    auto recorded = record_run(one, trace, {marks, last_events});
+    if (!std::exchange(is_first, false)) return Simulation(one, overrides).run();
+    if (trace.empty()) return run = Simulation(one, overrides).run();
+    auto recorded = record_run(one, trace, {marks, last_events, overrides});
     if (!recorded) refuse(recorded.error());
     return run = std::move(*recorded);
   };
   // As a campaign does, or what that found by a second run would not show again.
-  RunRecord record = do_job(options, play, job_for(options.seed, options.cuts.respin));
+  Job job = job_for(options.seed, options.cuts.respin);
+  if (!overrides.empty()) job.twice = false;  // no campaign has made this run
+  RunRecord record = do_job(options, play, job);
   if (record.failure) record.failure->trace = trace;
   CampaignReport report;
   report.simulation = options;
@@ -213,13 +220,26 @@ Exit SimCommand::run_one(const SimulationOptions& options) const {
   return exit;
 }
 
+// Unlike a replay it goes on where this build does something else: so it tells whether a counterexample is mended.
+Exit SimCommand::run_like() const {
+  if (!junit.empty()) misuse("--junit names runs by their seeds: leave it out with --like");
+  const auto model = read_trace(like);
+  if (!model) refuse(model.error());
+  if (is_exploration(*model)) refuse(like + " is a counterexample of an exploration: `reel replay` plays it");
+  const auto options = options_of(*model);
+  if (!options) refuse(like + ": " + options.error());
+  return run_one(*options, model->overrides);
+}
+
 Exit SimCommand::run() const {
-  if (!which.seed.empty()) {
+  if (!like.empty() && !of_the_run.empty())
+    misuse("--like takes seed and options from its trace: leave out " + of_the_run);
+  if (!which.seed.empty() || !like.empty()) {
     if (!seeds.empty()) misuse("give --seed or --seeds, not both");
     if (!of_campaigns.empty()) misuse(of_campaigns + " is for campaigns: give --seeds, which may be one");
     if (trace.empty() && (!marks.empty() || last_events != 0))
       misuse("--mark and --last shape a recording: give --trace");
-    return run_one(which.of_seed(flags.options()));
+    return like.empty() ? run_one(which.of_seed(flags.options())) : run_like();
   }
   if (which.respin != 0) misuse("--respin is of one seed: give --seed");
   if (!trace.empty())
@@ -258,6 +278,7 @@ void add_sim(CLI::App& app, Run& run) {
   CLI::App* command = app.add_subcommand("sim", "Run seeded simulations of a whole cluster under faults");
   command->footer(
       "Example: reel sim --seeds 1..200 --jobs 2\n         reel sim --seed 7 --trace seven.trace\n"
+      "         reel sim --like failing.min.trace\n"
       "         reel sim --seeds 1..100000 --shard 2/3 --file two.campaign\n\n"
       "Exit status: 0 no failure, 1 safety was broken (or a fault was never noticed), 3 liveness, 4 the same "
       "seed\n"
@@ -267,6 +288,10 @@ void add_sim(CLI::App& app, Run& run) {
   state->flags.add_to(*command);
   state->which.add_to(*command, "one seed; for a range --seeds");
   command->add_option("--seeds", state->seeds, "a range of seeds, A..B (default 1..100)");
+  const std::vector<CLI::Option*> choose_the_run = command->get_options();
+  command->add_option(
+      "--like", state->like,
+      "one run with the seed, options and decisions of this trace, whatever this build makes of them");
   command->add_option("--minutes", state->minutes, "stop starting seeds after this long");
   command->add_option("--jobs", state->jobs, "processes (default: one per core)");
   command->add_option("--shard", state->shard, "of the seeds, share I of N, as I/N")->capture_default_str();
@@ -279,7 +304,7 @@ void add_sim(CLI::App& app, Run& run) {
   command->add_option("--resume", state->resume,
                       "go on with the campaign of this file; options, seeds and strategy are the file's");
   command->add_option("--junit", state->junit, "write a report of JUnit's XML into this file");
-  command->add_option("--trace", state->trace, "with --seed: record the run into this file");
+  command->add_option("--trace", state->trace, "with --seed or --like: record the run into this file");
   command->add_option("--mark", state->marks,
                       "with --trace: a coverage mark that the run, and every replay, must reach");
   command->add_option("--last", state->last_events,
@@ -300,7 +325,10 @@ void add_sim(CLI::App& app, Run& run) {
   merge->add_option("--junit", merging->junit, "write a report of JUnit's XML into this file");
   merge->add_flag("--partial", merging->partial, "shards or seeds that are missing are no failure");
   command->require_subcommand(0, 1);
-  command->callback([state, merging, command, merge, &run] {
+  command->callback([state, merging, command, merge, choose_the_run, &run] {
+    for (const CLI::Option* option : choose_the_run) {
+      if (option->count() > 0) state->of_the_run = option->get_name();
+    }
     for (const char* flag : {"--minutes", "--shard", "--cpu-seconds", "--file", "--resume", "--traces"}) {
       if (command->count(flag) > 0) state->of_campaigns = flag;
     }
