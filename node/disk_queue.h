@@ -33,6 +33,7 @@ class DiskQueue {
   static DiskOwner owner_of(io::DiskOpId op) { return static_cast<DiskOwner>(op.value >> 56); }
 
   std::vector<io::DiskRequest>& requests() { return requests_; }
+  const std::vector<io::DiskRequest>& requests() const { return requests_; }
 
  private:
   std::vector<io::DiskRequest> requests_;

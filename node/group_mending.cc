@@ -135,6 +135,7 @@ void Group::give_up_damaged_snapshots(Context& context) {
     note(NoteMark{"group.damaged_snapshot_goes"}, context);
     context.archive.remove(name, context.out.disk);
   }
+  mend_at_ = context.now.monotonic + options_.election_timeout;  // if the disk refuses: not again at once
 }
 
 std::optional<Group::Verified> Group::verify_bodies(Index from, Index to, std::uint64_t bytes_max,

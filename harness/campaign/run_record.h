@@ -20,8 +20,8 @@
 namespace reel::harness {
 
 enum class FailureClass : std::uint8_t {
-  safety,       // an oracle or an assertion was broken
-  liveness,     // the healed core did not answer, or did not agree; or somebody spun
+  safety,    // an oracle or an assertion was broken
+  liveness,  // the healed core did not answer, or did not agree; or somebody spun, or tried in vain for ever
   determinism,  // the same seed was another run the second time
   crash,        // the process died, or never ended
 };

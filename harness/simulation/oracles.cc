@@ -52,11 +52,15 @@ Oracles::Oracles(std::vector<NodeId> voters, const OracleOptions& options,
       machines_(options.machines ? options.partitions : 0),
       marked_(std::move(marked)) {}
 
-void Oracles::on_step(const node::Node& node, const io::Now&, const node::Event&,
+void Oracles::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
                       const node::Effects& effects) {
   if (violation_) return;
   const NodeId id = node.stamp().node;
   for (const node::Note& note : effects.notes) on_note(id, node.stamp().incarnation, note);
+  if (const auto* done = std::get_if<node::DiskDone>(&event))
+    take(retries_.answered(id, done->result, now.monotonic));
+  for (const io::DiskRequest& request : effects.disk.requests())
+    take(retries_.asked(id, request, now.monotonic));
   for (std::size_t i = 1; i <= logs_.size(); ++i) {
     const node::Group* group = node.group(GroupId(static_cast<std::uint32_t>(i)));
     if (group == nullptr) break;
@@ -143,7 +147,10 @@ void Oracles::answered(const QueryCall& asked, TxnId before, const QueryResult& 
   oracle.told(result.applied);
 }
 
-void Oracles::crashed(NodeId node) { consensus_.crashed(node); }
+void Oracles::crashed(NodeId node) {
+  consensus_.crashed(node);
+  retries_.crashed(node);
+}
 
 void Oracles::session_opened(GroupId group, SessionId session, bool ordered) {
   if (ordered) log_of(group).declare_ordered(session);

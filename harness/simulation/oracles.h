@@ -17,6 +17,7 @@
 #include "model/log_oracle.h"
 #include "model/overload_oracle.h"
 #include "model/reader_group_oracle.h"
+#include "model/retry_oracle.h"
 #include "model/state_machine_oracle.h"
 #include "node/driver.h"
 
@@ -107,6 +108,7 @@ class Oracles final : public node::StepObserver {
   model::FeedOracle& feeds_of(GroupId group) { return feeds_[group.value - 1]; }
 
   model::ConsensusOracle consensus_;
+  model::RetryOracle retries_;
   std::vector<model::LogOracle> logs_;    // by partition
   std::vector<model::LockOracle> locks_;  // likewise
   std::optional<SessionId> forbidden_;
