@@ -998,7 +998,7 @@ class Files(Contract):
         bad = self.directory / "bad.trace"
         commands = (["replay"], ["replay", "--until", "1s"], ["replay", "--step"], ["replay", "--culprit"],
                     ["replay", "--fork", 2, "--at", "1s"], ["shrink"], ["trace", "hash"], ["trace", "dump"],
-                    ["trace", "view"], ["trace", "diff", trace])
+                    ["trace", "view"], ["trace", "diff", trace], ["sim", "--like"])
         for content in (b"", b"not a trace", good[:len(good) // 2], good[:-1], good[:100] + b"\xff" + good[101:],
                         good[:-100] + bytes([good[-100] ^ 1]) + good[-99:]):
             bad.write_bytes(content)
@@ -1008,6 +1008,17 @@ class Files(Contract):
             self.refused(FINDING, ["nosuch.trace", "No such file"], *command, self.directory / "nosuch.trace")
             self.refused(FINDING, [str(self.directory)], *command, self.directory)
         self.refused(FINDING, ["cannot write"], "sim", "--seed", 5, "--trace", self.directory / "no" / "where")
+
+    def test_a_run_like_a_trace(self):
+        """Without its cuts and single decisions a counterexample would pass for mended."""
+        shrunk = Path(__file__).resolve().parents[2] / "traces" / "slow_join.trace"
+        again = self.directory / "again.trace"
+        chain = self.succeeds("trace", "hash", shrunk)
+        self.assertIn(b"chain " + chain, self.succeeds("sim", "--like", shrunk))
+        self.succeeds("sim", "--like", shrunk, "--trace", again)
+        self.assertIn(b"chain " + chain, self.succeeds("replay", again))
+        for flag in ("--seed", "--seeds", "--nodes", "--junit"):
+            self.refused(USAGE, ["--like", flag], "sim", "--like", shrunk, flag, 3)
 
     def test_time_travel(self):
         """Whoever looks into a run must see that run, and hear in one line what cannot be looked at."""

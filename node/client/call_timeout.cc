@@ -16,12 +16,16 @@ io::Duration at_slowest(std::uint64_t bytes) {
 
 CallTimeout::CallTimeout(io::Duration base, std::size_t nodes) : base_(base), nodes_(nodes) {}
 
-io::Duration CallTimeout::of(std::uint64_t bytes) const { return base_ + std::min(more_, at_slowest(bytes)); }
+io::Duration CallTimeout::of(std::uint64_t bytes) const { return of(at_slowest(bytes)); }
 
-void CallTimeout::expired(std::uint64_t bytes) {
+void CallTimeout::expired(std::uint64_t bytes) { expired(at_slowest(bytes)); }
+
+io::Duration CallTimeout::of(io::Duration more_max) const { return base_ + std::min(more_, more_max); }
+
+void CallTimeout::expired(io::Duration more_max) {
   if (++late_ < nodes_) return;
   late_ = 0;
-  more_ = std::max(more_, std::min(base_ + more_ * 2, at_slowest(bytes)));  // the whole doubles
+  more_ = std::max(more_, std::min(base_ + more_ * 2, more_max));  // the whole doubles
 }
 
 void CallTimeout::succeeded(io::Duration left) {

@@ -22,6 +22,9 @@ class CallTimeout {
   [[nodiscard]] io::Duration of(std::uint64_t bytes) const;
   // Once for all calls that are given up together.
   void expired(std::uint64_t bytes);
+  // The same two for small calls whose `base` is short on purpose: they may get so much more.
+  [[nodiscard]] io::Duration of(io::Duration more_max) const;
+  void expired(io::Duration more_max);
   // A call has done what it was for, with so much of its time left.
   void succeeded(io::Duration left);
 

@@ -6,7 +6,8 @@
 
 namespace reel::client {
 
-GroupReader::GroupReader(const GroupReaderOptions& options) : options_(options) {
+GroupReader::GroupReader(const GroupReaderOptions& options)
+    : options_(options), timeout_(std::min(options.call_timeout, options.patience), options.nodes.size()) {
   REEL_ASSERT(!options.nodes.empty() && options.member != MemberId());
   REEL_ASSERT(options.patience >= kReaderPatienceMin && options.patience <= kReaderPatienceMax);
 }
@@ -29,6 +30,11 @@ io::Instant GroupReader::report_due() const {
   return std::max(due, resume_at_);
 }
 
+// Beyond call_timeout. An answer that takes longer gives shares that have lapsed.
+io::Duration GroupReader::spare_patience() const {
+  return options_.patience - std::min(options_.call_timeout, options_.patience);
+}
+
 void GroupReader::lapse(const io::Now& now, Calls& out) {
   if (lapses_ > now.monotonic) return;
   // It had asked to be woken then.
@@ -44,6 +50,7 @@ void GroupReader::pump(const io::Now& now, Calls& out) {
   if (sent_ && sent_->expires <= now.monotonic) {
     out.cancel(sent_->call);
     ++repeats_.timed_out;
+    timeout_.expired(spare_patience());
     fall_back(NodeId(), options_.backoff_min, now);
   }
   if (!sent_ && report_due() <= now.monotonic) send_report(now, out);
@@ -86,11 +93,7 @@ void GroupReader::send_report(const io::Now& now, Calls& out) {
       report.progress.push_back({group, share.epoch, share.done, share.releasable()});
     }
   }
-  Sent sent{{},
-            report.verb,
-            now.monotonic,
-            now.monotonic + std::min(options_.call_timeout, options_.patience),
-            report.progress};
+  Sent sent{{}, report.verb, now.monotonic, now.monotonic + timeout_.of(spare_patience()), report.progress};
   sent.call = out.make(target(), std::move(report));
   sent_ = std::move(sent);
   progress_since_ = io::kNever;
@@ -153,6 +156,7 @@ bool GroupReader::on_reply(io::CallId call, const ClientReply& reply, const io::
   if (!sent_ || sent_->call != call) return false;
   if (const auto* result = std::get_if<ReaderGroupResult>(&reply)) {
     failures_ = 0;
+    timeout_.succeeded(sent_->expires - now.monotonic);
     take(*result, out);
   } else if (const auto* error = std::get_if<CallError>(&reply)) {
     on_error(*error, now, out);

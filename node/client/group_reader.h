@@ -15,6 +15,7 @@
 //   member whose clock stood still cannot know that another one has read on.
 //
 // Bounds: one report in flight; each share holds at most one feed answer, of its part of bytes_total and an entry.
+// A report that is late again and again gets more time, up to the patience. Shares are kept if answers take less than half of that.
 // Cost: a report each third of the patience, or `report_delay` after progress.
 #pragma once
 
@@ -27,6 +28,7 @@
 #include <vector>
 
 #include "io/ports/time.h"
+#include "node/client/call_timeout.h"
 #include "node/client/calls.h"
 #include "node/client/reader.h"
 #include "node/client_message.h"
@@ -148,6 +150,7 @@ class GroupReader {
   };
 
   io::Instant report_due() const;
+  io::Duration spare_patience() const;
   void look_at_failure(Share& share);
   void send_report(const io::Now& now, Calls& out);
   void take(const ReaderGroupResult& result, Calls& out);
@@ -161,6 +164,7 @@ class GroupReader {
   bool has_progress() const;
 
   GroupReaderOptions options_;
+  CallTimeout timeout_;  // of reports
   State state_ = State::joining;
   std::map<GroupId, Share> shares_;
   std::vector<ShareChange> changes_;

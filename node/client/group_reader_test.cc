@@ -204,6 +204,29 @@ TEST_F(GroupReaderTest, LeavesWithItsProgress) {
   EXPECT_EQ(reader->deadline(), io::kNever);
 }
 
+TEST_F(GroupReaderTest, JoinsWhereAnswersTakeLongerThanItsTimeout) {
+  // Each call to join was committed, and given up just before its answer came.
+  const io::Duration answer_takes = io::milliseconds(1200);
+  reader.emplace(GroupReaderOptions{.nodes = {NodeId(1), NodeId(2), NodeId(3)},
+                                    .name = "g",
+                                    .member = kSelf,
+                                    .patience = io::seconds(3),
+                                    .call_timeout = io::seconds(1)});
+  for (int i = 0; i < 20; ++i) {
+    const std::size_t before = reports.size();
+    if (reader->shares() == 0) {
+      while (reports.size() == before) pass(io::milliseconds(1));
+    }
+    cancelled.clear();
+    pass(answer_takes);
+    if (std::ranges::count(cancelled, reports.back().call) == 0)
+      assign({{GroupId(1), Epoch(1), TxnId(0), false}});
+  }
+  EXPECT_EQ(changes, (std::vector<ShareChange>{{GroupId(1), Epoch(1), true, TxnId(0)}}))
+      << "gained, and kept";
+  EXPECT_EQ(reader->repeats().timed_out, 3u);
+}
+
 TEST_F(GroupReaderTest, FollowsTheLeader) {
   // A report that keeps going to a follower lets the member be put out.
   CallError error;
