@@ -35,7 +35,7 @@ struct JoinOptions : ApplierOptions {
   std::function<void(GroupId, const ViewState&)> on_stopped{};
   // The cluster refuses this member, or a feed is damaged: it has no more shares, and gets none. Once.
   std::function<void(const std::string&)> on_failed{};
-  // Whoever is silent for so long is put out, and the others get its shares. From 100 ms to an hour.
+  // Whoever is silent for so long is put out, and the others get its shares. 100 ms to an hour; more than two commits take.
   io::Duration patience = io::seconds(10);
   REEL_KNOBS(JoinOptions, "member");
   // From progress to its report.
