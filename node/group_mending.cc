@@ -131,11 +131,16 @@ void Group::give_up_damaged_snapshots(Context& context) {
            std::ranges::find(damaged, one.name()) == damaged.end();
   });
   if (saves_anew_) return;
+  // One that the disk has not let go of comes back as unreadable. Only then a pause: other damage has to wait for its end, too.
+  const bool refused = std::ranges::any_of(context.archive.damages(id_), [](const segments::Damage& damage) {
+    return damage.file.kind == segments::FileKind::snapshot &&
+           damage.problem == segments::Problem::unreadable;
+  });
+  if (refused) mend_at_ = context.now.monotonic + options_.election_timeout;
   for (const segments::FileName& name : damaged) {
     note(NoteMark{"group.damaged_snapshot_goes"}, context);
     context.archive.remove(name, context.out.disk);
   }
-  mend_at_ = context.now.monotonic + options_.election_timeout;  // if the disk refuses: not again at once
 }
 
 std::optional<Group::Verified> Group::verify_bodies(Index from, Index to, std::uint64_t bytes_max,
