@@ -381,8 +381,7 @@ bool Faults::cuts(std::size_t index, io::NodeId from, io::NodeId to) const {
   }
 }
 
-void Faults::apply_rates(const FaultProgram& program, std::uint32_t from, std::uint32_t to) {
-  LinkFaults& faults = world_.network().faults(from, to);
+void Faults::add_rates(const FaultProgram& program, LinkFaults& faults) {
   switch (program.kind) {
     case FaultKind::net_drop: faults.drop_permille = std::max(faults.drop_permille, program.permille); break;
     case FaultKind::net_duplicate:
@@ -415,34 +414,45 @@ void Faults::apply_rates(const FaultProgram& program, std::uint32_t from, std::u
   }
 }
 
+void Faults::apply_rates(const FaultProgram& program) {
+  struct End {
+    std::uint32_t index;
+    bool is_target;
+  };
+  std::vector<End> ends;
+  ends.reserve(everybody_.size());
+  for (const io::NodeId id : everybody_) ends.push_back({world_.index_of(id), contains(program.targets, id)});
+  const bool needs_both = program.kind == FaultKind::net_flaky_link;
+  for (const End& from : ends) {
+    for (const End& to : ends) {
+      const bool suffers = needs_both ? from.is_target && to.is_target
+                                      : program.targets.empty() || from.is_target || to.is_target;
+      if (suffers && from.index != to.index)
+        add_rates(program, world_.network().faults(from.index, to.index));
+    }
+  }
+}
+
+void Faults::apply_cut(std::size_t index) {
+  for (const io::NodeId from : everybody_) {
+    for (const io::NodeId to : everybody_) {
+      if (from == to || !cuts(index, from, to)) continue;
+      LinkFaults& faults = world_.network().faults(world_.index_of(from), world_.index_of(to));
+      faults.cut = true;
+      faults.cut_kind = programs_[index].kind;
+      faults.program = programs_[index].id;
+    }
+  }
+}
+
 // Rebuilds what every link suffers from the programs that are active: they start and end rarely, parcels are
 // many.
 void Faults::apply_links() {
   world_.network().clear_faults();
   for (std::size_t i = 0; i < states_.size(); ++i) {
     if (!states_[i].active) continue;
-    const FaultProgram& program = programs_[i];
-    if (!is_rate(program.kind) && !is_cut(program.kind)) continue;
-    for (const io::NodeId from : everybody_) {
-      for (const io::NodeId to : everybody_) {
-        if (from == to) continue;
-        const std::uint32_t from_index = world_.index_of(from);
-        const std::uint32_t to_index = world_.index_of(to);
-        if (is_cut(program.kind)) {
-          if (!cuts(i, from, to)) continue;
-          LinkFaults& faults = world_.network().faults(from_index, to_index);
-          faults.cut = true;
-          faults.cut_kind = program.kind;
-          faults.program = program.id;
-        } else if (program.kind == FaultKind::net_flaky_link) {
-          if (contains(program.targets, from) && contains(program.targets, to))
-            apply_rates(program, from_index, to_index);
-        } else if (program.targets.empty() || contains(program.targets, from) ||
-                   contains(program.targets, to)) {
-          apply_rates(program, from_index, to_index);
-        }
-      }
-    }
+    if (is_cut(programs_[i].kind)) apply_cut(i);
+    if (is_rate(programs_[i].kind)) apply_rates(programs_[i]);
   }
   for (const auto& [from, to] : cut_for_good_) {
     world_.network().faults(world_.index_of(from), world_.index_of(to)).cut = true;

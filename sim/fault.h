@@ -170,7 +170,9 @@ class Faults {
   void reset(const FaultProgram& program, std::uint64_t strike);
 
   void apply_links();
-  void apply_rates(const FaultProgram& program, std::uint32_t from, std::uint32_t to);
+  void apply_rates(const FaultProgram& program);
+  static void add_rates(const FaultProgram& program, LinkFaults& faults);
+  void apply_cut(std::size_t index);
   bool cuts(std::size_t index, io::NodeId from, io::NodeId to) const;
   void break_cut_connections(std::size_t index);
   void apply_disks();

@@ -3,7 +3,6 @@
 // Inline, for the disk alone.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -17,11 +16,12 @@ namespace reel::sim {
 // What stands at the end of a packed sector; one byte follows it, for the length.
 inline constexpr std::size_t kPackedTail = 16;
 
+inline constexpr std::byte kZeros[1024]{};
+
 [[nodiscard]] inline bool is_packed(const io::Bytes& page) { return page.size() > 1 && page.size() % 8 == 1; }
 
 // Up to the last word that is not zero.
 [[nodiscard]] inline std::size_t used_bytes_of(std::span<const std::byte> page) {
-  static constexpr std::byte kZeros[1024]{};
   std::size_t used = page.size();
   for (const std::size_t step : {sizeof kZeros, sizeof kZeros / 4, sizeof kZeros / 16}) {
     while (used >= step && std::memcmp(page.data() + used - step, kZeros, step) == 0) used -= step;
@@ -37,7 +37,8 @@ inline constexpr std::size_t kPackedTail = 16;
 [[nodiscard]] inline io::Bytes packed(std::span<const std::byte> sector) {
   REEL_ASSERT(sector.size() == io::kSectorBytes);
   const std::size_t all = used_bytes_of(sector);
-  if (all <= io::kSectorBytes / 2) return io::Bytes::copy_of(sector.first(std::max<std::size_t>(all, 1)));
+  if (all == 0) return io::Bytes::unowned(std::span(kZeros).first(1));
+  if (all <= io::kSectorBytes / 2) return io::Bytes::copy_of(sector.first(all));
   const std::size_t used = used_bytes_of(sector.first(io::kSectorBytes - kPackedTail));
   if (used > io::kSectorBytes / 2) return {};
   std::byte kept[io::kSectorBytes / 2 + kPackedTail + 1];
