@@ -65,6 +65,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   total_ = partitions_ + shape_.group_partitions;
   if (shape_.rare_seed != 0) rare_ = Rares::arm(shape_.rare_seed, &rare_counts_);
   shape_.node.rare = rare_;
+  shape_.node.group.compactor.writer.compression = &compression_;
   if (options.priorities && options.setting != Setting::calm &&
       world_->decisions().permille({.kind = sim::Choice::priority}, kPrioritiesPermille)) {
     priorities_ = std::make_unique<sim::Priorities>(*world_, voters_);

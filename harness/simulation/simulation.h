@@ -177,6 +177,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
 
   SimulationOptions options_;
   Between between_;
+  segments::CompressionContext compression_{256u << 10};  // of all nodes
   std::unique_ptr<sim::World> world_;
   Shape shape_;
   std::vector<NodeId> voters_;

@@ -88,24 +88,51 @@ std::expected<EntryBlock, DecodeError> unpack_entries(const BlockHead& head, con
 
 // ---- compression
 
-void Compressor::Free::operator()(ZSTD_CCtx_s* context) const { ZSTD_freeCCtx(context); }
+void CompressionContext::Free::operator()(ZSTD_CCtx_s* context) const { ZSTD_freeCCtx(context); }
 void Decompressor::Free::operator()(ZSTD_DCtx_s* context) const { ZSTD_freeDCtx(context); }
 
-Compressor::Compressor(std::uint32_t level) : level_(static_cast<int>(level)), context_(ZSTD_createCCtx()) {
+CompressionContext::CompressionContext(std::size_t remembered_bytes_max)
+    : context_(ZSTD_createCCtx()), remembered_bytes_max_(remembered_bytes_max) {
   REEL_CHECK(context_ != nullptr);
 }
+
+std::span<const std::byte> CompressionContext::compress(std::span<const std::byte> raw, int level) {
+  if (remembered_bytes_max_ == 0) return compress_anew(raw, level);
+  const io::Checksum checksum = io::checksum(raw);
+  for (const Result& result : results_) {
+    if (result.raw == checksum && result.level == level) return result.stored;
+  }
+  const std::span<const std::byte> stored = compress_anew(raw, level);
+  results_.push_back({checksum, level, {stored.begin(), stored.end()}});
+  remembered_bytes_ += results_.back().bytes();
+  auto kept = results_.begin();
+  for (; remembered_bytes_ > remembered_bytes_max_; ++kept) remembered_bytes_ -= kept->bytes();
+  results_.erase(results_.begin(), kept);
+  return stored;
+}
+
+std::span<const std::byte> CompressionContext::compress_anew(std::span<const std::byte> raw, int level) {
+  const std::size_t room = worth(raw.size());
+  if (out_.size() < room) out_.resize(room);
+  const std::size_t size =
+      ZSTD_compressCCtx(context_.get(), out_.data(), room, raw.data(), raw.size(), level);
+  if (ZSTD_isError(size) != 0) return {};  // the only error that there can be: no room
+  return std::span(out_).first(size);
+}
+
+Compressor::Compressor(std::uint32_t level, CompressionContext* shared)
+    : level_(static_cast<int>(level)),
+      own_(shared == nullptr ? std::make_unique<CompressionContext>() : nullptr),
+      context_(shared == nullptr ? own_.get() : shared) {}
 
 std::optional<std::span<const std::byte>> Compressor::attempt(std::span<const std::byte> raw) {
   if (untried_ > 0) {
     --untried_;
     return std::nullopt;
   }
-  const std::size_t room = worth(raw.size());
-  if (out_.size() < room) out_.resize(room);
-  const std::size_t size =
-      ZSTD_compressCCtx(context_.get(), out_.data(), room, raw.data(), raw.size(), level_);
-  if (ZSTD_isError(size) == 0) return std::span(out_).first(size);
-  untried_ = kUntried;  // the only error that there can be: no room
+  const std::span<const std::byte> smaller = context_->compress(raw, level_);
+  if (!smaller.empty()) return smaller;
+  untried_ = kUntried;
   return std::nullopt;
 }
 

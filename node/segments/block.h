@@ -43,24 +43,51 @@ struct EntryBlock {
 // covers them.
 [[nodiscard]] std::expected<EntryBlock, DecodeError> unpack_entries(const BlockHead& head, const Bytes& raw);
 
-// Keeps zstd's working memory, some hundred KiB, from one block to the next.
-class Compressor {
+// zstd's working memory, some hundred KiB, and what it has made of the last blocks. The replicas of one simulation share one: they
+// pack the same blocks at about the same time. A result depends on block and level alone, so none of them can tell. For one thread.
+class CompressionContext {
  public:
-  explicit Compressor(std::uint32_t level);
-  // What to store of `raw`; valid until the next call, and as long as `raw`. Sets codec, sizes and content checksum
-  // of the head.
-  [[nodiscard]] std::span<const std::byte> compress(std::span<const std::byte> raw, BlockHead& head);
+  // Results are remembered, by the checksum of their blocks, as long as they take no more than this together.
+  explicit CompressionContext(std::size_t remembered_bytes_max = 0);
+  // Empty: it does not get smaller by a quarter. Valid until the next call.
+  [[nodiscard]] std::span<const std::byte> compress(std::span<const std::byte> raw, int level);
+  std::size_t remembered_bytes() const { return remembered_bytes_; }
 
  private:
   struct Free {
     void operator()(ZSTD_CCtx_s* context) const;
   };
+  struct Result {
+    io::Checksum raw;
+    int level = 0;
+    std::vector<std::byte> stored;
+    std::size_t bytes() const { return sizeof(Result) + stored.size(); }
+  };
+  std::span<const std::byte> compress_anew(std::span<const std::byte> raw, int level);
+
+  std::unique_ptr<ZSTD_CCtx_s, Free> context_;
+  std::vector<std::byte> out_;
+  std::size_t remembered_bytes_max_;
+  std::size_t remembered_bytes_ = 0;
+  std::vector<Result> results_;  // the oldest first
+};
+
+// Of the blocks of one file.
+class Compressor {
+ public:
+  // `shared` outlives it; nullptr: it has one of its own.
+  explicit Compressor(std::uint32_t level, CompressionContext* shared = nullptr);
+  // What to store of `raw`; valid until its context is used again, and as long as `raw`. Sets codec, sizes and content
+  // checksum of the head.
+  [[nodiscard]] std::span<const std::byte> compress(std::span<const std::byte> raw, BlockHead& head);
+
+ private:
   // nullopt: not tried, or not worth it.
   std::optional<std::span<const std::byte>> attempt(std::span<const std::byte> raw);
 
   int level_;
-  std::unique_ptr<ZSTD_CCtx_s, Free> context_;
-  std::vector<std::byte> out_;
+  std::unique_ptr<CompressionContext> own_;
+  CompressionContext* context_;
   std::uint32_t untried_ = 0;  // so many blocks from here on
 };
 

@@ -20,12 +20,15 @@
 
 namespace reel::segments {
 
+class CompressionContext;
+
 struct WriterOptions {
   REEL_KNOBS(WriterOptions, "segments");
   REEL_KNOB(std::uint32_t, block_bytes, 64u << 10, 256, 1u << 16)        // before compression; [1, 1 MiB]
   REEL_KNOB(std::uint32_t, level, 1, 1, 3)                               // of zstd, [1, 19]
   REEL_KNOB(std::uint32_t, write_bytes, 256u << 10, 1u << 12, 1u << 16)  // of one write; whole sectors
   REEL_KNOB(std::uint64_t, unwritten_bytes_max, 4u << 20, 1u << 12, 1u << 18)  // has_room() until then
+  CompressionContext* compression = nullptr;  // that writers share (block.h); none in production
 };
 
 // What a file is to hold, at most.

@@ -224,6 +224,27 @@ TEST(SegmentFormat, NoiseIsNoticed) {
   EXPECT_EQ(codec_of(text), Codec::zstd);
 }
 
+// Could whoever shares a context get another one's block, or another level's, or could its memory grow without bound?
+TEST(SegmentFormat, ASharedContextChangesNoResult) {
+  constexpr std::size_t kRemembered = 4'000;
+  CompressionContext shared(kRemembered);
+  int remembered = 0;
+  for (std::uint64_t draw = 0; draw < 600; ++draw) {
+    const std::uint64_t block = io::keyed_hash(1, {draw}) % 12;
+    const int level = draw % 2 == 0 ? 1 : 9;
+    std::string text;  // the last ones are larger than all that is remembered
+    for (std::uint64_t i = 0; i <= block * block * 20; ++i)
+      text += "account " + std::to_string(io::keyed_hash(block, {i}) % 1000);
+    const auto raw = std::as_bytes(std::span(text));
+    const std::size_t before = shared.remembered_bytes();
+    CompressionContext alone;
+    ASSERT_TRUE(std::ranges::equal(shared.compress(raw, level), alone.compress(raw, level))) << draw;
+    ASSERT_LE(shared.remembered_bytes(), kRemembered);
+    remembered += before > 0 && shared.remembered_bytes() == before ? 1 : 0;
+  }
+  EXPECT_GT(remembered, 30);
+}
+
 // Could a block of frames that lie about their size be believed?
 TEST(SegmentFormat, ACompressedBlockHasTheSizeThatItsHeadSays) {
   const std::vector<std::byte> raw(5000, std::byte{7});

@@ -68,7 +68,7 @@ SegmentWriter::SegmentWriter(const Stamp& stamp, GroupId group, const Position& 
       group_(group),
       cut_(begin),
       end_(begin),
-      compressor_(options.level),
+      compressor_(options.level, options.compression),
       file_(stamp, summary_of(group, begin), bound, options, successor) {}
 
 void SegmentWriter::add(const Entry& entry, const Transactions& transactions, node::DiskQueue& out) {
@@ -118,7 +118,7 @@ SnapshotWriter::SnapshotWriter(const Stamp& stamp, const SnapshotFacts& facts, c
       cluster_(stamp.cluster),
       group_(facts.group),
       end_(facts.end),
-      compressor_(options.level),
+      compressor_(options.level, options.compression),
       file_(stamp, summary_of(facts), bound, options, successor) {}
 
 void SnapshotWriter::add(std::span<const std::byte> piece, node::DiskQueue& out) {
