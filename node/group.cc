@@ -448,6 +448,7 @@ void Group::limit_memory(std::uint64_t bytes) {
 
 // ---- the turn -----------------------------------------------------------------------------------------------------
 
+// Most turns have one thing to do, or none: what is not called does not push the rest out of the processor's cache.
 bool Group::pump(Context& context) {
   if (failure_) return false;
   if (!replayed_) {
@@ -457,13 +458,13 @@ bool Group::pump(Context& context) {
   }
   bool any = next_timer() <= context.now.monotonic && fire_timers(context);
   any |= end_pause(context);
-  any |= collect_durability(context);
+  if (!appends_.empty() || !repairs_.empty() || !saves_.empty()) any |= collect_durability(context);
   mind_disk(context);
   mind_space(context);
   mind_damage(context);
   if (!held_.empty()) any |= release_held(context);
   if (reader_ && compact_at_ <= context.now.monotonic) any |= load_state(context);
-  const bool advanced = apply(context);
+  const bool advanced = state_.applied() < core_.commit() && apply(context);
   const bool bodies = std::exchange(bodies_arrived_, false);
   any |= advanced;
   if (bodies) any |= retry_sends(context);
@@ -476,14 +477,19 @@ bool Group::pump(Context& context) {
   if (mender_) mend(context);
   compact(context);
   if (!restoring_.empty()) any |= propose_restored(context);
-  any |= propose(context);
-  any |= ask_for_bodies(context);
-  look_for_loss(context);
+  watch_disk(context);
+  if (core_.role() == Role::leader) any |= propose(context);
+  if (core_.faults().empty()) {
+    fetch_at_ = io::kNever;
+  } else {
+    any |= ask_for_bodies(context);
+    look_for_loss(context);
+  }
   if (advanced || bodies || feed_deadline_ <= context.now.monotonic) wake_feeds();
   if (feeds_due_ > 0) any |= answer_feeds(context);
   if (bodies && !lookups_.empty()) any |= answer_lookups(context);
   if (!reads_ready_.empty() || answers_at_ != io::kNever) any |= answer_reads(context);
-  trim_read_cache();
+  if (read_bytes_ > 0) trim_read_cache();
   return any;
 }
 

@@ -430,6 +430,10 @@ class Group {
   void compact(Context& context);
   bool is_saved(Index last, const Context& context) const;
   std::pair<Index, std::uint64_t> next_compaction(Index end) const;
+  bool has_enough_to_pack() const {
+    return packs_early_ || uncompacted_bytes_ >= options_.compactor.segment_bytes;
+  }
+  bool has_reason_to_compact(const Context& context) const;
   bool begin_compaction(Context& context);
   bool hand_over(Context& context);
   void keep_sealed(const std::vector<segments::Seal>& sealed, Context& context);

@@ -278,7 +278,6 @@ void Group::watch_disk(const Context& context) {
 }
 
 bool Group::propose(Context& context) {
-  watch_disk(context);
   if (coordinator_) coordinator_->wake(context.now);  // also if what it wants has to wait
   const bool refused = !queue_.empty() && refuses_for_space(context);
   for (; refused && !queue_.empty(); queue_.pop_front()) {

@@ -216,10 +216,7 @@ bool Group::is_coming(EntryId entry) const {
 
 // Again and again, until nothing is damaged any more: whoever can help may come back later.
 bool Group::ask_for_bodies(Context& context) {
-  if (core_.faults().empty()) {
-    fetch_at_ = io::kNever;
-    return false;
-  }
+  REEL_ASSERT(!core_.faults().empty());
   if (fetch_at_ == io::kNever) fetch_at_ = context.now.monotonic;
   if (fetch_at_ > context.now.monotonic) return false;
   fetch_at_ = context.now.monotonic + options_.heartbeat_interval;

@@ -109,7 +109,10 @@ void Group::compact(Context& context) {
   if (compactor_->idle()) {
     if (!due && compact_at_ != io::kNever) return;  // after a failure
     compact_at_ = io::kNever;
-    if (catch_up_ || !begin_compaction(context)) return;
+    if (catch_up_) return;
+    compacts_later_ = false;
+    context.archive.remove_drafts(id_, state_.applied(), context.out.disk);
+    if (!has_reason_to_compact(context) || !begin_compaction(context)) return;
   } else if (!due) {
     return;
   }
@@ -136,14 +139,16 @@ std::pair<Index, std::uint64_t> Group::next_compaction(Index end) const {
   return {last, std::min(bytes, uncompacted_bytes_)};
 }
 
+// In most turns there is none.
+bool Group::has_reason_to_compact(const Context& context) const {
+  return context.pinned == id_ || saves_anew_ || saves_now_ || has_enough_to_pack() || trims_to_ != Index() ||
+         options_.rare.armed(rare_place("group.compacts_early"));
+}
+
 bool Group::begin_compaction(Context& context) {
-  compacts_later_ = false;
   const bool pins = context.pinned == id_;
-  context.archive.remove_drafts(id_, state_.applied(), context.out.disk);
   const bool all = pins || saves_anew_ || saves_now_;
-  const bool enough = packs_early_ || uncompacted_bytes_ >= options_.compactor.segment_bytes;
-  const bool has_reason = all || enough || trims_to_ != Index();
-  if (!has_reason && !options_.rare.armed(rare_place("group.compacts_early"))) return false;  // most turns
+  const bool enough = has_enough_to_pack();
   const std::optional<Index> trim = all ? std::nullopt : next_trim(context);
   const auto [last, bytes] =
       next_compaction(trim.value_or(std::min(state_.applied(), core_.durable_index())));

@@ -295,7 +295,16 @@ ArchiveTotals Archive::totals() const { return totals_; }
 
 // ---- damage
 
+bool Archive::has_hole(GroupId group) const {
+  const auto run = runs_.find(group);
+  const auto are_apart = [](const File* one, const File* next) {
+    return next->seal.summary.begin.entry.index > one->seal.summary.end.entry.index;
+  };
+  return run != runs_.end() && std::ranges::adjacent_find(run->second, are_apart) != run->second.end();
+}
+
 std::vector<Damage> Archive::damages(GroupId group) const {
+  if (!is_damaged(group) && !has_hole(group)) return {};
   struct Piece {
     FileName name;
     const File* file;  // nullptr: broken

@@ -212,6 +212,7 @@ class Archive {
   std::expected<File*, Lack> locate(GroupId group, const Target& target);
   std::expected<std::pair<File*, BlockKey>, Lack> find(GroupId group, const Target& target, Form form,
                                                        node::DiskQueue& out);
+  bool has_hole(GroupId group) const;  // between two of its whole segments
   bool broken_within(GroupId group, Index after, Index last) const;
   std::expected<void, Lack> make_ready(File& file, node::DiskQueue& out);
   void open(File& file, node::DiskQueue& out);
