@@ -200,7 +200,9 @@ void GroupReader::take(const ReaderGroupResult& result, Calls& out) {
                          [](const ReaderShare& share, GroupId wanted) { return share.group < wanted; });
     const bool kept =
         same != result.shares.end() && same->group == it->first && same->epoch == it->second.epoch;
-    if (kept) {
+    // A report from before it lost this share and got it again may have come late: then it begins anew, where the group stands.
+    const bool overtaken = kept && it->second.doubted && same->next > it->second.handed;
+    if (kept && !overtaken) {
       if (same->revoked && !it->second.revoked) revoke(it->second, out);
       // Whoever waited for it is gone.
       if (!same->revoked && it->second.revoked) read(it->first, it->second, result.shares.size());

@@ -11,8 +11,8 @@
 //   member's patience, counted from when the answered report was sent, all shares are given up here, too.
 // - A revoked share is read no more; it is released as soon as the application is done with what it was handed. When
 //   whoever waited for it is gone before that, it is read on.
-// - That a share's history is dropped ends the member only if the coordinator says afterwards that the share is still its own: a
-//   member whose clock stood still cannot know that another one has read on.
+// - That a share's history is dropped ends the member only if the coordinator says afterwards that the share is still its own, and
+//   no further: a member cannot know that another one has read on while its clock stood still, or that an old report of its own came late.
 //
 // Bounds: one report in flight; each share holds at most one feed answer, of its part of bytes_total and an entry.
 // A report that is late again and again gets more time, up to the patience. Shares are kept if answers take less than half of that.

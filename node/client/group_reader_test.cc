@@ -273,6 +273,16 @@ TEST_F(DroppedHistory, OfAShareThatIsAnothersByNowEndsNothing) {
   EXPECT_EQ(std::get<FeedCall>(feeds.back().body).from, TxnId(9));
 }
 
+// It got the share again, in the same epoch, before the group heard how far it had come the first time.
+TEST_F(DroppedHistory, BehindALateReportOfItsOwnEndsNothing) {
+  assign({kShare});
+  refuse_feed();
+  ASSERT_EQ(reports.size(), 2u);
+  assign({{kShare.group, kShare.epoch, kShare.next + 9, false}});
+  EXPECT_FALSE(reader->failure());
+  EXPECT_EQ(std::get<FeedCall>(feeds.back().body).from, kShare.next + 9);
+}
+
 // It could wait for ever for what is gone, or believe an answer that is older than the refusal.
 TEST_F(DroppedHistory, OfItsOwnShareEndsTheMember) {
   assign({kShare});
