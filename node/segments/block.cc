@@ -154,7 +154,7 @@ bool content_holds(const BlockHead& head, std::span<const std::byte> block) {
 
 std::expected<Bytes, DecodeError> Decompressor::decompress(const BlockHead& head, const Bytes& block) {
   if (!content_holds(head, block.span())) return std::unexpected(DecodeError::damaged);
-  const Bytes stored = block.slice(kBlockHeadBytes, head.stored_bytes);
+  Bytes stored = block.slice(kBlockHeadBytes, head.stored_bytes);
   if (head.codec == Codec::none) return stored;
   if (!context_) context_.reset(ZSTD_createDCtx());
   REEL_CHECK(context_ != nullptr);
