@@ -134,7 +134,8 @@ std::uint64_t Decisions::drawn_exponential(const ChoiceKey& key, std::uint64_t m
 std::uint64_t Decisions::exponential(const ChoiceKey& key, std::uint64_t mean) {
   if (mean == 0) return 0;
   const std::uint64_t drawn = drawn_exponential(key, mean);
-  return plain_ ? drawn : special(key, drawn, 45 * mean);
+  if (plain_) return drawn;
+  return special(key, drawn, 45 * mean, steady_[static_cast<std::size_t>(key.kind)] ? mean : 0);
 }
 
 std::uint64_t Decisions::pause(const ChoiceKey& key, std::uint64_t mean) {

@@ -105,6 +105,8 @@ class Decisions {
   // Replaces the results of the named choices. Values outside a choice's range are cut to it, so an edited
   // list stays legal whatever the code around it became. Later entries win.
   void override_with(std::span<const Override> overrides);
+  // Of these kinds, the neutral value of exponential() is its mean: what is slow stays slow when its noise is taken away.
+  void set_steady(ChoiceSet kinds) { steady_ = kinds; }
   void set_listener(DecisionListener* listener);
 
   std::uint64_t seed() const { return seed_; }
@@ -141,7 +143,7 @@ class Decisions {
     const std::uint64_t value = scale(hash(key), count) == 0 ? 1 : 0;
     return (plain_ ? value : special(key, value, 1)) != 0;
   }
-  // Geometric approximation of the exponential distribution with this mean, at most 44 × mean. Neutral: 0.
+  // Geometric approximation of the exponential distribution with this mean, at most 44 × mean. Neutral: 0, unless steady.
   std::uint64_t exponential(const ChoiceKey& key, std::uint64_t mean);
   // The same for how long somebody waits who goes on of its own accord. Neutral: the mean, for a world in which nobody
   // ever pauses is busier than any other.
@@ -183,6 +185,7 @@ class Decisions {
   std::uint64_t seed_;
   Missing missing_;
   ChoiceSet neutral_;
+  ChoiceSet steady_;
   bool plain_ = false;  // neither overrides, nor a listener, nor neutral: the fast way
   DecisionListener* listener_ = nullptr;
   std::unordered_map<ChoiceKey, std::uint64_t, ChoiceKeyHash> overrides_;  // looked up, never iterated

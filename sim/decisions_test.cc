@@ -145,6 +145,17 @@ TEST(Decisions, ALoggedRunReplaysFromItsLog) {
   EXPECT_EQ(first, second);
 }
 
+TEST(Decisions, SteadyDelaysLastTheirMean) {
+  // A slow disk without its noise could be a fast one, or delays that are not neutral could lose their noise.
+  const ChoiceKey disk{Choice::disk_latency, 1, 2, 3}, link{Choice::net_latency, 1, 2, 3};
+  Decisions seeded(5),
+      some(5, Decisions::Missing::seeded, ChoiceSet().set(static_cast<std::size_t>(disk.kind)));
+  EXPECT_EQ(some.exponential(disk, 500), 0u);
+  some.set_steady(ChoiceSet().set());
+  EXPECT_EQ(some.exponential(disk, 500), 500u);
+  EXPECT_EQ(some.exponential(link, 500), seeded.exponential(link, 500));
+}
+
 TEST(Decisions, KindsMayBeNeutralAloneAndIdentitiesStay) {
   // Making one kind dull could dull others, give two things one name, or leave no way to keep a single choice.
   ChoiceSet dull;

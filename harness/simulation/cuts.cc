@@ -26,16 +26,29 @@ bool each_word(std::string_view list, Take&& take) {
   return true;
 }
 
+std::string names_of(const sim::ChoiceSet& kinds) {
+  std::string names;
+  for (std::size_t kind = 1; kind < sim::kChoices; ++kind) {
+    if (kinds[kind])
+      names += (names.empty() ? "" : ",") + std::string(name_of(static_cast<sim::Choice>(kind)));
+  }
+  return names;
+}
+
+bool read_kinds(std::string_view names, sim::ChoiceSet& kinds) {
+  return each_word(names, [&kinds](std::string_view word) {
+    const auto kind = sim::choice_by_name(word);
+    if (kind) kinds.set(static_cast<std::size_t>(*kind));
+    return kind.has_value();
+  });
+}
+
 }  // namespace
 
 void Cuts::add_to(std::map<std::string, std::string>& options) const {
   if (plan) options["plan"] = plan->text();
-  std::string kinds;
-  for (std::size_t kind = 1; kind < sim::kChoices; ++kind) {
-    if (neutral[kind])
-      kinds += (kinds.empty() ? "" : ",") + std::string(name_of(static_cast<sim::Choice>(kind)));
-  }
-  if (!kinds.empty()) options["neutral"] = kinds;
+  if (neutral.any()) options["neutral"] = names_of(neutral);
+  if (steady.any()) options["steady"] = names_of(steady);
   if (respin != 0) options["respin"] = std::to_string(respin);
   std::string absent;
   for (const NodeId client : without) absent += (absent.empty() ? "" : ",") + std::to_string(client.value);
@@ -45,8 +58,8 @@ void Cuts::add_to(std::map<std::string, std::string>& options) const {
 }
 
 bool Cuts::knows(std::string_view key) {
-  return key == "plan" || key == "neutral" || key == "respin" || key == "without" || key == "requests" ||
-         key == "storm_ns";
+  return key == "plan" || key == "neutral" || key == "steady" || key == "respin" || key == "without" ||
+         key == "requests" || key == "storm_ns";
 }
 
 bool Cuts::set(std::string_view key, const std::string& value) {
@@ -57,13 +70,8 @@ bool Cuts::set(std::string_view key, const std::string& value) {
     plan = *std::move(parsed);
     return true;
   }
-  if (key == "neutral") {
-    return each_word(value, [this](std::string_view word) {
-      const auto kind = sim::choice_by_name(word);
-      if (kind) neutral.set(static_cast<std::size_t>(*kind));
-      return kind.has_value();
-    });
-  }
+  if (key == "neutral") return read_kinds(value, neutral);
+  if (key == "steady") return read_kinds(value, steady);
   if (key == "respin") return read_number(value, UINT64_MAX, respin);
   if (key == "without") {
     return each_word(value, [this](std::string_view word) {

@@ -19,6 +19,7 @@ namespace reel::harness {
 struct Cuts {
   std::optional<sim::FaultPlan> plan;     // instead of the one that the seed gives
   sim::ChoiceSet neutral;                 // kinds of choices that are neutral unless overridden
+  sim::ChoiceSet steady;                  // of those, the ones whose delays last their mean, and not no time
   std::uint64_t respin = 0;               // not 0: the same cluster, in a world whose choices are other ones
   std::vector<NodeId> without;            // clients that never start; ids rise
   std::optional<std::uint32_t> requests;  // each client makes at most so many

@@ -22,6 +22,7 @@ TEST(Cuts, SurviveBeingWrittenIntoATrace) {
   ASSERT_FALSE(options.cuts.plan->programs.empty());
   options.cuts.neutral.set(static_cast<std::size_t>(sim::Choice::tie));
   options.cuts.neutral.set(static_cast<std::size_t>(sim::Choice::fault_strike));
+  options.cuts.steady.set(static_cast<std::size_t>(sim::Choice::net_tail));
   options.cuts.respin = 9;
   options.cuts.without = {NodeId(101), NodeId(104)};
   options.cuts.requests = 7;
@@ -31,6 +32,7 @@ TEST(Cuts, SurviveBeingWrittenIntoATrace) {
   EXPECT_EQ(read->to_map(), options.to_map());
   EXPECT_EQ(read->cuts.plan, options.cuts.plan);
   EXPECT_EQ(read->cuts.neutral, options.cuts.neutral);
+  EXPECT_EQ(read->cuts.steady, options.cuts.steady);
   EXPECT_EQ(read->cuts.without, options.cuts.without);
 }
 
@@ -38,6 +40,7 @@ TEST(Cuts, SurviveBeingWrittenIntoATrace) {
 TEST(Cuts, RefuseWhatCannotBe) {
   for (const auto& [key, value] : std::map<std::string, std::string>{{"plan", "net.nothing id=1"},
                                                                      {"neutral", "tie,nothing"},
+                                                                     {"steady", "nothing"},
                                                                      {"respin", "-1"},
                                                                      {"without", "101,x"},
                                                                      {"requests", "4294967296"},
@@ -65,6 +68,7 @@ TEST(Cuts, ARunWithEveryCutReplays) {
   options.cuts.plan->programs.resize(options.cuts.plan->programs.size() / 2);
   options.cuts.neutral.set(static_cast<std::size_t>(sim::Choice::net_latency));
   options.cuts.neutral.set(static_cast<std::size_t>(sim::Choice::fault_strike));
+  options.cuts.steady.set(static_cast<std::size_t>(sim::Choice::net_latency));
   options.cuts.respin = 5;
   options.cuts.without = {NodeId(101)};
   options.cuts.requests = 20;

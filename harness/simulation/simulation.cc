@@ -54,6 +54,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
     shape_.world.seed = io::keyed_hash(options.seed, {kRespin, options.cuts.respin});
   world_ = std::make_unique<sim::World>(shape_.world);
   world_->decisions().override_with(overrides);
+  world_->decisions().set_steady(options.cuts.steady);
   world_->decisions().set_listener(listener);
   for (std::uint32_t node = 1; node <= shape_.nodes; ++node) voters_.push_back(NodeId(node));
   partitions_ = shape_.view_clients > 0   ? shape_.view_partitions
