@@ -3,8 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <set>
+#include <utility>
 
+#include "harness/replay/other_worlds.h"
 #include "harness/simulation/simulation.h"
+#include "io/ports/checksum.h"
 
 namespace reel::harness {
 namespace {
@@ -20,6 +24,16 @@ constexpr std::array kOther{
     Choice::priority,   Choice::net_reset,   Choice::core,          Choice::disk_garbage, Choice::disk_sector,
     Choice::disk_crash, Choice::crash_point, Choice::net_duplicate, Choice::net_reorder,  Choice::net_tail,
     Choice::net_drop,   Choice::workload,    Choice::fault_strike};
+// Of those, what befalls a parcel; its link is the place.
+constexpr std::array kOfParcels{Choice::net_duplicate, Choice::net_reorder, Choice::net_tail,
+                                Choice::net_drop};
+// The faults that make those choices, for a share of all parcels.
+constexpr std::array kShares{sim::FaultKind::net_delay,      sim::FaultKind::net_drop,
+                             sim::FaultKind::net_duplicate,  sim::FaultKind::net_reorder,
+                             sim::FaultKind::net_flaky_link, sim::FaultKind::client_duplicate};
+// Kinds with delays, which can be steady.
+constexpr std::array kDelays{Choice::wake_late, Choice::net_latency,   Choice::disk_latency,
+                             Choice::net_tail,  Choice::net_duplicate, Choice::net_reorder};
 // A run that shrinks should not become longer; one that is stuck until its end may be somewhat.
 constexpr std::uint64_t kEventsFactor = 3;
 constexpr std::uint64_t kEventsSpare = 200'000;
@@ -28,9 +42,16 @@ constexpr std::uint64_t kEndless = 3'000'000;
 constexpr std::uint64_t kLongRun = 500'000;
 constexpr io::Duration kStormMin = io::milliseconds(50);
 // Worlds in which a candidate is tried, by round: more when little else is left to try.
-constexpr std::array<std::uint64_t, 4> kWorlds{1, 3, 8, 24};
+constexpr std::array<std::uint64_t, 7> kWorlds{1, 3, 8, 24, 72, 216, 648};
+// A run of so few decisions can be read, and is not worth the later rounds.
+constexpr std::uint64_t kFewDecisions = 20;
+constexpr std::uint64_t kWorldsForFew = 24;
+// For each world of a round, the choices of one kind are divided into so many parts: one by one, thousands would take any budget.
+constexpr std::uint64_t kPartsPerWorld = 8;
+// So many are made before it is known what became of any: no number of jobs changes that.
+constexpr std::uint64_t kAtOnce = 16;
 // Of the budget, for the parts of a run; the rest is for its single choices.
-constexpr double kShareOfParts = 0.5;
+constexpr double kShareOfParts = 0.3;
 // Of what a client chooses one after the other, so many are cut out at once. A request that takes more stays.
 constexpr std::uint64_t kStretchMax = 12;
 constexpr std::uint32_t kNodesEnough = 3;
@@ -44,14 +65,23 @@ constexpr std::uint64_t kHunted = 0x68'756e'7465'64;
 constexpr io::Duration kTimeSpare = io::milliseconds(500);
 constexpr io::Duration kHuntMin = io::seconds(5);
 
-bool is_timing(Choice kind) { return std::find(kTiming.begin(), kTiming.end(), kind) != kTiming.end(); }
-bool is_other(Choice kind) { return std::find(kOther.begin(), kOther.end(), kind) != kOther.end(); }
+bool is_among(std::span<const Choice> kinds, Choice kind) {
+  return std::ranges::find(kinds, kind) != kinds.end();
+}
 std::size_t index_of(Choice kind) { return static_cast<std::size_t>(kind); }
 
+// Delays keep their mean at first: that is the nearest to the run as it was.
+void make_neutral(Trial& trial, Choice kind) {
+  Cuts& cuts = trial.options.cuts;
+  if (cuts.neutral[index_of(kind)]) return;
+  cuts.neutral.set(index_of(kind));
+  cuts.steady.set(index_of(kind), is_among(kDelays, kind));
+}
+
 std::uint64_t decisions_of(const Trial& trial, const std::vector<sim::Override>& draws) {
-  std::uint64_t count = 0;
+  std::uint64_t count = trial.options.cuts.steady.count();
   for (const sim::Override& draw : draws) {
-    if (is_timing(draw.key.kind) || is_other(draw.key.kind) || is_knob(draw.key)) ++count;
+    if (is_among(kTiming, draw.key.kind) || is_among(kOther, draw.key.kind) || is_knob(draw.key)) ++count;
   }
   for (const sim::FaultProgram& program : trial.options.cuts.plan->programs) {
     if (!sim::strikes(program.kind)) ++count;
@@ -73,6 +103,22 @@ void cut_out(std::vector<sim::Override>& overrides, const sim::ChoiceKey& first,
   }
 }
 
+template <class Item>
+std::vector<Item> without(std::vector<Item> items, std::size_t first, std::size_t count) {
+  const auto from = items.begin() + static_cast<std::ptrdiff_t>(first);
+  items.erase(from, from + static_cast<std::ptrdiff_t>(std::min(count, items.size() - first)));
+  return items;
+}
+
+std::uint64_t digest_of(const Trial& trial) {
+  io::Hasher hasher(trial.options.seed);
+  for (const auto& [key, value] : trial.options.to_map())
+    hasher.add(std::as_bytes(std::span(key))).add(std::as_bytes(std::span(value)));
+  for (const sim::Override& each : trial.overrides)
+    hasher.add(sim::ChoiceKeyHash()(each.key)).add(each.value);
+  return hasher.value();
+}
+
 class Shrinker {
  public:
   explicit Shrinker(const ShrinkOptions& options) : options_(options) {}
@@ -84,7 +130,7 @@ class Shrinker {
     if (first.end == TrialEnd::passed)
       return std::unexpected("the run does not fail: there is nothing to shrink");
     signature_ = signature_of(first.failure);
-    long_run_ = first.events > kLongRun;
+    events_ = first.events;
     limits_.events_max = first.events * kEventsFactor + kEventsSpare;
     // What goes on for ever does so at its first few million events as well as at its last.
     endless_ = first.end == TrialEnd::unending;
@@ -93,7 +139,8 @@ class Shrinker {
     learn();
     Shrunk shrunk;
     shrunk.before = size_of(current_, first);
-    if (run_all() && !spent()) shrunk.complete = true;
+    run_all();
+    shrunk.complete = !spent();
     shrunk.trial = current_;
     limits_.time_max = io::kNever;
     const TrialOutcome last = run_current();
@@ -117,10 +164,15 @@ class Shrinker {
   }
 
   double seconds() const { return std::chrono::duration<double>(Clock::now() - start_).count(); }
+  std::uint64_t runs_left() const {
+    if (options_.runs_max == 0) return UINT64_MAX;
+    const std::uint64_t allowed =
+        share_ < 1 ? static_cast<std::uint64_t>(share_ * static_cast<double>(options_.runs_max))
+                   : options_.runs_max;
+    return allowed - std::min(runs_, allowed);
+  }
   bool spent() const {
-    const auto runs_max = static_cast<double>(options_.runs_max);
-    if (runs_max > 0 && static_cast<double>(runs_) >= share_ * runs_max) return true;
-    return options_.seconds_max > 0 && seconds() > share_ * options_.seconds_max;
+    return runs_left() == 0 || (options_.seconds_max > 0 && seconds() > share_ * options_.seconds_max);
   }
 
   static io::Instant later_than(std::int64_t time_ns) {
@@ -151,84 +203,78 @@ class Shrinker {
     return size;
   }
 
-  // The first candidate that fails in the same way becomes the run; nullopt if none does.
-  std::optional<std::size_t> adopt_first(std::vector<Trial> candidates) {
-    if (options_.runs_max != 0) {
-      const std::uint64_t left = options_.runs_max - std::min(runs_, options_.runs_max);
-      if (candidates.size() > left) candidates.resize(static_cast<std::size_t>(left));
-    }
-    // In small parts, so that the bound in seconds is looked at.
-    const std::size_t part = 2 * static_cast<std::size_t>(limits_.jobs);
-    for (std::size_t from = 0; from < candidates.size() && !spent(); from += part) {
-      const std::size_t count = std::min(part, candidates.size() - from);
-      const auto found = first_with(signature_, std::span(candidates).subspan(from, count), limits_);
-      runs_ += found ? found->index + 1 : count;
+  // The first candidate that fails in the same way becomes the run; nullopt if none does. None is run twice.
+  std::optional<std::size_t> adopt_first(const std::vector<Trial>& candidates) {
+    for (std::size_t next = 0; next < candidates.size() && !spent();) {
+      // In small parts, so that the bound in seconds is looked at.
+      const std::uint64_t most = std::min(2 * std::uint64_t{limits_.jobs}, runs_left());
+      std::vector<Trial> part;
+      std::vector<std::size_t> places;
+      for (; next < candidates.size() && part.size() < most; ++next) {
+        if (!tried_.insert(digest_of(candidates[next])).second) continue;
+        part.push_back(candidates[next]);
+        places.push_back(next);
+      }
+      const auto found = first_with(signature_, part, limits_);
+      runs_ += found ? found->index + 1 : part.size();
       if (options_.progress) options_.progress({runs_, seconds(), pass_});
       if (!found) continue;
-      current_ = std::move(candidates[from + found->index]);
+      for (std::size_t i = found->index + 1; i < part.size(); ++i) tried_.erase(digest_of(part[i]));
+      current_ = std::move(part[found->index]);
       limits_.time_max = std::min(limits_.time_max, later_than(found->outcome.time_ns));
+      events_ = found->outcome.events;
       changed_ = true;
-      return from + found->index;
+      return places[found->index];
     }
     return std::nullopt;
   }
 
-  // The candidate in so many worlds, but for its own, which counts as the first.
-  std::vector<Trial> in_other_worlds(const Trial& candidate, std::uint64_t worlds) {
-    std::vector<Trial> others(worlds - 1, candidate);
-    for (std::uint64_t world = 1; world < worlds; ++world)
-      others[world - 1].options.cuts.respin = respins_ + world;
-    respins_ += worlds;
-    return others;
+  // The candidates by turns, so many runs in all. Which of them became the run, if any.
+  std::optional<std::size_t> adopt_elsewhere(std::span<const Trial> candidates, std::uint64_t tries) {
+    for (std::uint64_t from = 0; from < tries && !spent(); from += kAtOnce) {
+      const auto turn = [&](std::size_t i) { return (from + i) % candidates.size(); };
+      std::vector<Trial> others;
+      for (std::size_t i = 0; i < std::min(kAtOnce, tries - from); ++i)
+        others.push_back(other_worlds_.next(candidates[turn(i)]));
+      const auto found = adopt_first(others);
+      for (std::size_t i = 0; i < (found ? *found + 1 : others.size()); ++i)
+        other_worlds_.learn(candidates[turn(i)], others[i], found == i);
+      if (found) return turn(*found);
+    }
+    return std::nullopt;
   }
   // The first that fails in its own world, or else in one of the round's.
   bool adopt_any(const std::vector<Trial>& candidates) {
-    if (adopt_first(candidates)) return true;
-    for (const Trial& candidate : candidates) {
-      if (adopt_first(in_other_worlds(candidate, worlds_))) return true;
-    }
-    return false;
+    return adopt_first(candidates) || adopt_elsewhere(candidates, (worlds_ - 1) * candidates.size());
   }
   bool adopt(const Trial& candidate, std::uint64_t worlds) {
-    std::vector<Trial> candidates = in_other_worlds(candidate, worlds);
-    candidates.insert(candidates.begin(), candidate);
-    return adopt_first(std::move(candidates)).has_value();
+    return adopt_first({candidate}) || adopt_elsewhere({&candidate, 1}, worlds - 1);
   }
 
-  // Delta debugging: as few of `items` as do. make(kept) is the candidate that has only those.
+  // Delta debugging: as few of `items` as do, divided into no more than so many parts. make(kept) is the candidate that has only
+  // those. The fewer the parts, the more worlds each of them is worth.
   template <class Item, class Make>
-  void reduce(std::vector<Item> items, const Make& make) {
+  void reduce(std::vector<Item> items, const Make& make, std::uint64_t parts_max = UINT64_MAX) {
     if (items.empty() || spent()) return;
     if (adopt(make(std::vector<Item>{}), worlds_)) return;
-    for (std::size_t part = (items.size() + 1) / 2; part > 0 && !spent(); part /= 2) {
-      for (std::size_t at = 0; at < items.size() && items.size() > 1 && !spent();) {
+    for (std::size_t part = (items.size() + 1) / 2; part > 0 && items.size() / part <= parts_max; part /= 2) {
+      for (std::size_t at = 0; at < items.size() && items.size() > part && !spent();) {
         std::vector<Trial> candidates;
-        std::vector<std::vector<Item>> rests;
-        for (std::size_t from = at; from < items.size(); from += part) {
-          std::vector<Item> rest;
-          for (std::size_t i = 0; i < items.size(); ++i) {
-            if (i < from || i >= from + part) rest.push_back(items[i]);
-          }
-          candidates.push_back(make(rest));
-          rests.push_back(std::move(rest));
-          if (candidates.size() >= 2 * static_cast<std::size_t>(limits_.jobs)) break;
-        }
-        const std::size_t tried = candidates.size();
-        const auto found = adopt_first(std::move(candidates));
-        if (found) {
-          at += *found * part;
-          items = std::move(rests[*found]);
-        } else {
-          at += tried * part;
-        }
+        for (std::size_t from = at; from < items.size() && candidates.size() < kAtOnce; from += part)
+          candidates.push_back(make(without(items, from, part)));
+        auto found = adopt_first(candidates);
+        if (!found)
+          found = adopt_elsewhere(candidates, (worlds_ - 1) * candidates.size() * part / items.size());
+        at += found.value_or(candidates.size()) * part;
+        if (found) items = without(std::move(items), at, part);
       }
     }
   }
 
   // ---- passes
 
-  bool run_all() {
-    if (long_run_) {
+  void run_all() {
+    if (events_ > kLongRun) {
       cut_time();
       drop_clients();
       drop_programs();
@@ -242,46 +288,65 @@ class Shrinker {
       changed_ = false;
       drop_parts();
     } while (changed_ && !spent());
-    // Choices that are kept one by one are the same in every world: so they wait until other worlds have given what they have.
-    share_ = kShareOfParts;
-    in_rounds([this] { drop_parts(); });
-    share_ = 1;
-    in_rounds([this] {
-      for (const Choice kind : kOther) drop_choices(kind);
-      drop_stretches();
-      neutralise(kTiming);
-      for (const Choice kind : kTiming) drop_choices(kind);
-      drop_parts();
-    });
-    return !changed_;
+    drop_parts_in_rounds();
+    drop_choices_in_rounds();
   }
 
-  template <class Passes>
-  void in_rounds(const Passes& passes) {
-    for (std::size_t round = 0; round < kWorlds.size() && !spent();) {
+  // Choices that are kept one by one are the same in every world: so they wait until far worlds have given what they have.
+  void drop_parts_in_rounds() {
+    share_ = kShareOfParts;
+    for (std::size_t round = 0; kWorlds[round] <= kWorldsForFew && !other_worlds_.is_rare() && !spent();) {
       changed_ = false;
       worlds_ = kWorlds[round];
-      passes();
+      neutralise(kTiming);
+      drop_parts();
+      fail_sooner();
       if (!changed_) ++round;
     }
+    share_ = 1;
   }
+
+  void drop_choices_in_rounds() {
+    for (std::size_t round = 0; round < kWorlds.size() && !spent();) {
+      const std::uint64_t before = decisions();
+      worlds_ = kWorlds[round];
+      if (before <= kFewDecisions) worlds_ = std::min(worlds_, kWorldsForFew);
+      changed_ = false;
+      neutralise(kTiming);
+      harden_programs(draws_of(kOfParcels));
+      drop_links();
+      drop_choices(kTiming);
+      drop_choices(kOfParcels);
+      for (const Choice kind : kOther) drop_choices({&kind, 1});
+      drop_stretches();
+      drop_parts();
+      if (spent() || (!changed_ && before <= kFewDecisions && worlds_ == kWorldsForFew)) return;
+      // Crumbs are no reason to stay with few worlds.
+      const bool crumbs = decisions() > before - before / 8 && round + 1 < kWorlds.size();
+      if (!changed_ || crumbs) ++round;
+    }
+  }
+
+  std::uint64_t decisions() { return decisions_of(current_, draws()); }
 
   void drop_parts() {
     cut_time();
     drop_clients();
     drop_programs();
     hasten_programs();
+    harden_programs({});
     neutralise(kOther);
     drop_nodes();
     drop_knobs();
     drop_requests();
+    drop_steady_delays();
   }
 
   // The same run without timing noise; or one of another seed that fails so: what chance alone brought about in this
   // cluster, it brings about in others. Else as many kinds of it as may go.
   void quiet_timing() {
     Trial candidate = current_;
-    for (const Choice kind : kTiming) candidate.options.cuts.neutral.set(index_of(kind));
+    for (const Choice kind : kTiming) make_neutral(candidate, kind);
     if (adopt(candidate, kWorldsForTiming)) return;
     // That some links are slow is a choice for each of them, and not one for each parcel.
     Trial uneven = candidate;
@@ -301,25 +366,37 @@ class Shrinker {
       options.nodes = std::min(nodes_, kNodesEnough);
       if (i % 2 == 1 && options.setting == Setting::normal) options.setting = Setting::harsh;
     }
-    if (adopt_first(std::move(candidates))) return learn();
+    if (adopt_first(candidates)) return learn();
     limits_.time_max = time_max;
     worlds_ = kWorldsForKinds;
     neutralise(kTiming);
   }
 
   // All at once first: of most kinds a run makes no choice that matters, and each would cost a whole run.
-  template <class Kinds>
-  void neutralise(const Kinds& kinds) {
+  void neutralise(std::span<const Choice> kinds) {
     pass_ = "kinds of choices";
     Trial all = current_;
-    for (const Choice kind : kinds) all.options.cuts.neutral.set(index_of(kind));
+    for (const Choice kind : kinds) make_neutral(all, kind);
     if ((all.options.cuts.neutral ^ current_.options.cuts.neutral).count() > 1 && adopt(all, 1)) return;
     for (const Choice kind : kinds) {
-      if (current_.options.cuts.neutral[index_of(kind)] || spent()) continue;
-      Trial candidate = current_;
-      candidate.options.cuts.neutral.set(index_of(kind));
-      (void)adopt(candidate, std::max(worlds_, kWorldsForKinds));
+      const Trial candidate = with_only({&kind, 1}, {});
+      if (digest_of(candidate) != digest_of(current_))
+        (void)adopt(candidate, std::max(worlds_, kWorldsForKinds));
     }
+  }
+
+  void drop_steady_delays() {
+    pass_ = "delays";
+    std::vector<std::size_t> steady;
+    for (const Choice kind : kDelays) {
+      if (current_.options.cuts.steady[index_of(kind)]) steady.push_back(index_of(kind));
+    }
+    reduce(steady, [this](const std::vector<std::size_t>& kept) {
+      Trial candidate = current_;
+      candidate.options.cuts.steady.reset();
+      for (const std::size_t kind : kept) candidate.options.cuts.steady.set(kind);
+      return candidate;
+    });
   }
 
   void cut_time() {
@@ -337,12 +414,23 @@ class Shrinker {
     }
   }
 
+  // The same parts, in a world where they fail after fewer events: less is chosen until then.
+  void fail_sooner() {
+    pass_ = "time";
+    if (endless_) return;  // the bound of events is its failure
+    const Trial same = current_;
+    const std::uint64_t events_max =
+        std::exchange(limits_.events_max, events_ - std::min(events_, events_ / 32 + 1));
+    (void)adopt_elsewhere({&same, 1}, worlds_ - 1);
+    limits_.events_max = events_max;
+  }
+
   void drop_clients() {
     pass_ = "clients";
-    const std::vector<NodeId>& without = current_.options.cuts.without;
+    const std::vector<NodeId>& absent = current_.options.cuts.without;
     std::vector<NodeId> there;
     for (const NodeId client : clients_) {
-      if (std::find(without.begin(), without.end(), client) == without.end()) there.push_back(client);
+      if (std::ranges::find(absent, client) == absent.end()) there.push_back(client);
     }
     reduce(there, [this](const std::vector<NodeId>& kept) {
       Trial candidate = current_;
@@ -357,9 +445,13 @@ class Shrinker {
 
   void drop_programs() {
     pass_ = "fault programs";
-    reduce(current_.options.cuts.plan->programs, [this](const std::vector<sim::FaultProgram>& kept) {
+    std::vector<std::uint32_t> ids;
+    for (const sim::FaultProgram& program : current_.options.cuts.plan->programs) ids.push_back(program.id);
+    reduce(ids, [this](const std::vector<std::uint32_t>& kept) {
       Trial candidate = current_;
-      candidate.options.cuts.plan->programs = kept;
+      std::erase_if(candidate.options.cuts.plan->programs, [&kept](const sim::FaultProgram& program) {
+        return std::ranges::find(kept, program.id) == kept.end();
+      });
       return candidate;
     });
   }
@@ -380,6 +472,20 @@ class Shrinker {
     (void)adopt(candidate, worlds_);
   }
 
+  // What befalls every parcel is one decision, and what befalls some is one for each. Of those, `kept` stay beside it.
+  void harden_programs(const std::vector<sim::Override>& kept) {
+    pass_ = "fault programs";
+    if (draws_of(kOfParcels).size() <= kFewDecisions) return;
+    const std::vector<sim::FaultProgram>& programs = current_.options.cuts.plan->programs;
+    std::vector<Trial> candidates;
+    for (std::size_t i = 0; i < programs.size(); ++i) {
+      if (programs[i].permille >= 1000 || std::ranges::count(kShares, programs[i].kind) == 0) continue;
+      candidates.push_back(with_only(kOfParcels, kept));
+      candidates.back().options.cuts.plan->programs[i].permille = 1000;
+    }
+    (void)adopt_any(candidates);
+  }
+
   void drop_nodes() {
     pass_ = "nodes";
     const std::uint32_t nodes = current_.options.nodes.value_or(nodes_);
@@ -390,7 +496,7 @@ class Shrinker {
     }
     // Hardly any failure needs more, and nothing makes all later candidates so much cheaper.
     if (!adopt_any(candidates) && nodes > kNodesEnough)
-      (void)adopt(candidates[kNodesEnough - 1], kWorlds.back());
+      (void)adopt(candidates[kNodesEnough - 1], kWorldsForFew);
   }
 
   void drop_knobs() {
@@ -422,29 +528,59 @@ class Shrinker {
     (void)adopt_any(candidates);
   }
 
-  // Of one kind, those choices that the failure needs; the others are neutral.
-  void drop_choices(Choice kind) {
-    pass_ = name_of(kind);
-    if (spent()) return;
-    std::vector<sim::Override> chosen;
-    for (const sim::Override& draw : draws()) {
-      if (draw.key.kind == kind) chosen.push_back(draw);
-    }
-    reduce(chosen, [this, kind](const std::vector<sim::Override>& kept) {
-      Trial candidate = current_;
-      candidate.options.cuts.neutral.set(index_of(kind));
-      std::erase_if(candidate.overrides, [kind](const sim::Override& each) { return each.key.kind == kind; });
-      candidate.overrides.insert(candidate.overrides.end(), kept.begin(), kept.end());
-      return candidate;
+  // None when the budget is spent.
+  std::vector<sim::Override> draws_of(std::span<const Choice> kinds) {
+    if (spent()) return {};
+    std::vector<sim::Override> chosen = draws();
+    std::erase_if(chosen, [kinds](const sim::Override& draw) { return !is_among(kinds, draw.key.kind); });
+    return chosen;
+  }
+  // The run with no choices of these kinds but `kept`; the others are neutral.
+  Trial with_only(std::span<const Choice> kinds, const std::vector<sim::Override>& kept) const {
+    Trial candidate = current_;
+    for (const Choice kind : kinds) make_neutral(candidate, kind);
+    std::erase_if(candidate.overrides,
+                  [kinds](const sim::Override& each) { return is_among(kinds, each.key.kind); });
+    candidate.overrides.insert(candidate.overrides.end(), kept.begin(), kept.end());
+    return candidate;
+  }
+
+  // A link counts its parcels. Without one of its faults, those that follow meet other parcels; those of other links mostly do not.
+  void drop_links() {
+    pass_ = "links";
+    const std::vector<sim::Override> chosen = draws_of(kOfParcels);
+    std::set<std::uint32_t> links;
+    for (const sim::Override& draw : chosen) links.insert(draw.key.place);
+    reduce(std::vector(links.begin(), links.end()), [&](const std::vector<std::uint32_t>& kept) {
+      std::vector<sim::Override> rest = chosen;
+      std::erase_if(rest, [&kept](const sim::Override& draw) {
+        return !std::ranges::binary_search(kept, draw.key.place);
+      });
+      return with_only(kOfParcels, rest);
     });
+  }
+
+  // A few are tried one by one at once. Of many the last ones go first: whatever happened before them happens again.
+  void drop_choices(std::span<const Choice> kinds) {
+    pass_ = "single choices";
+    std::vector<sim::Override> chosen = draws_of(kinds);
+    const bool many = chosen.size() > kFewDecisions;
+    if (many) std::ranges::reverse(chosen);
+    const auto make = [&](std::vector<sim::Override> kept) {
+      if (many) std::ranges::reverse(kept);
+      return with_only(kinds, kept);
+    };
+    reduce(std::move(chosen), make, many ? kPartsPerWorld * worlds_ : UINT64_MAX);
   }
 
   // A client counts its choices. So a request that the failure does not need cannot be made neutral if it then takes fewer of them:
   // it is cut out (MacIver and Donaldson, "Test-Case Reduction via Test-Case Generation", 2020).
   void drop_stretches() {
     pass_ = "requests";
-    if (!current_.options.cuts.neutral[index_of(Choice::workload)] || is_current(uncut_)) return;
-    const Trial before = current_;
+    if (!current_.options.cuts.neutral[index_of(Choice::workload)]) return;
+    const auto asked = std::ranges::count(current_.overrides, Choice::workload,
+                                          [](const sim::Override& each) { return each.key.kind; });
+    if (static_cast<std::uint64_t>(asked) > kPartsPerWorld * worlds_) return;
     for (std::size_t at = 0; at < current_.overrides.size() && !spent();) {
       const sim::ChoiceKey first = current_.overrides[at].key;
       std::vector<Trial> candidates;
@@ -452,23 +588,18 @@ class Shrinker {
         candidates.push_back(current_);
         cut_out(candidates.back().overrides, first, count);
       }
-      if (!adopt_first(std::move(candidates))) ++at;
+      if (!adopt_first(candidates)) ++at;
     }
-    uncut_ = before;
   }
 
   // What the run chooses that is not neutral. A run of its own, asked for again only when something has changed.
   const std::vector<sim::Override>& draws() {
-    if (!is_current(drawn_of_)) {
+    if (drawn_of_ != digest_of(current_)) {
       drawn_ = run_current().draws;
-      drawn_of_ = current_;
+      drawn_of_ = digest_of(current_);
       ++runs_;
     }
     return drawn_;
-  }
-  bool is_current(const std::optional<Trial>& trial) const {
-    return trial && trial->overrides == current_.overrides && trial->options.seed == current_.options.seed &&
-           trial->options.to_map() == current_.options.to_map();
   }
 
   ShrinkOptions options_;
@@ -476,6 +607,7 @@ class Shrinker {
   TrialLimits limits_;
   bool endless_ = false;  // that is its failure
   Trial current_;
+  std::uint64_t events_ = 0;  // until it fails
   std::string signature_;
   std::vector<NodeId> clients_;
   std::uint32_t nodes_ = 0;
@@ -483,13 +615,12 @@ class Shrinker {
   std::uint64_t runs_ = 0;
   double share_ = 1;  // of the budget, that may be spent by now
   std::uint64_t worlds_ = 1;
-  std::uint64_t respins_ = 0;  // no world is tried for two candidates
+  OtherWorlds other_worlds_;
   bool changed_ = false;
-  bool long_run_ = false;
   const char* pass_ = "";
   std::vector<sim::Override> drawn_;
-  std::optional<Trial> drawn_of_;
-  std::optional<Trial> uncut_;  // the run as it was when its stretches were last tried
+  std::optional<std::uint64_t> drawn_of_;
+  std::set<std::uint64_t> tried_;  // digests of candidates
 };
 
 }  // namespace

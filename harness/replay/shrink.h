@@ -3,15 +3,16 @@
 // A run is its seed, its options and its decisions. Taken away, in this order, as long as the failure keeps its signature
 // (trial.h): of a long run time, clients, programs and nodes; then timing noise as a whole, or all but the speeds of links; time;
 // clients; fault programs; other kinds of choices as a whole; nodes; what makes the cluster's options unusual; requests. When
-// that gives no more (in other worlds: or half of the budget is gone): single strikes and single choices, by delta debugging:
-// halves, then smaller parts, then one by one (Zeller and Hildebrandt, 2002); and whole requests out of the middle of what a
-// client chooses. Because choices are keyed, taking one away does not shift the others. But what is left of a run meets other
-// moments; so a candidate that passes is tried again in worlds of other seeds (Cuts::respin). If no such world fails without
+// that gives no more (in other worlds: or three tenths of the budget are gone): chance out of faults of parcels, which then befall all;
+// the faults of whole links; single strikes and single choices, by delta debugging: halves, then smaller parts, then one by one
+// (Zeller and Hildebrandt, 2002); and whole requests out of the middle of what a client chooses. Delays lose their noise before they
+// lose their mean (Cuts::steady). Because choices are keyed, taking one away does not shift the others. But what is left of a run meets other
+// moments; so a candidate that passes is tried again in other worlds (other_worlds.h), in more with each round. If no such world fails without
 // timing noise either, clusters of other seeds are looked through for the same failure: then the minimum has another seed than
 // the run that it was asked for.
 //
 // What counts as one decision that is not the default: a fault program that is on throughout its interval; a strike of one
-// that strikes (with its time, target and length); a dimension of the cluster's options that left its default; and each
+// that strikes (with its time, target and length); a dimension of the cluster's options that left its default; a kind of delay that is steady; and each
 // other choice that is not neutral (sim/decisions.h: a pause is neutral when it lasts its mean), such as a parcel that is
 // dropped, a delay, what a client asks for.
 // Identities (sessions, entropy) and the sizes of nodes, clients and requests are none: they are reported beside it.

@@ -31,6 +31,34 @@ void give_every_vote(PeerMessage& message) {
   if (auto* reply = std::get_if<VoteReply>(&message.body)) reply->granted = true;
 }
 
+// Three nodes, no clients, and these faults. `sent` hears of each message, with the time of the world.
+class Watched {
+ public:
+  Watched(const char* plan, std::function<void(const PeerMessage&, io::Duration)> sent)
+      : trial_{seeded(1, Setting::normal, Workload::append)} {
+    trial_.options.nodes = 3;
+    trial_.options.wire = Wire::values;
+    trial_.options.cuts.storm = io::seconds(6);
+    trial_.options.cuts.plan = sim::FaultPlan::parse(plan).value();
+    trial_.options.cuts.without = Simulation(trial_.options).clients();
+    tampering_.messages = [this, sent = std::move(sent)](PeerMessage& message) {
+      sent(message, io::nanoseconds(clock_->now().wall.ns - sim::WorldOptions().wall_epoch_ns));
+    };
+    trial_.between = [this](NodeId node, io::Ports& ports) -> io::Ports& {
+      clock_ = &ports.clock;
+      return tampering_.between()(node, ports);
+    };
+  }
+  Shrunk shrunk(std::uint64_t runs) const {
+    return shrink(trial_, {.runs_max = runs, .seconds_max = 0, .jobs = 2, .progress = {}}).value();
+  }
+
+ private:
+  Tampering tampering_;
+  Trial trial_;
+  const io::Clock* clock_ = nullptr;
+};
+
 // The same bug told with other numbers would count as two, or two bugs as one.
 TEST(Signature, IsTheComplaintWithoutItsNumbers) {
   const auto of = [](const char* oracle, const char* site, const char* text) {
@@ -199,6 +227,26 @@ TEST(Shrink, LeavesLittleOfARunThatIsStuck) {
   EXPECT_TRUE(shrunk->signature.ends_with("the reader group is behind")) << shrunk->signature;
   EXPECT_LE(shrunk->after.decisions, 20u);
   EXPECT_FALSE(Simulation(shrunk->trial.options, shrunk->trial.overrides).run().failure.has_value());
+}
+
+// Of a failure that needs a slow disk, each of its delays could stay.
+TEST(Shrink, KeepsWhatIsSlowWithoutItsNoise) {
+  bool first = true;
+  const Watched watched("disk.latency id=1 start=0 end=6000000000 mean=200000000",
+                        [&](const PeerMessage&, io::Duration time) {
+                          REEL_CHECK(!std::exchange(first, false) || time < io::seconds(2));
+                        });
+  EXPECT_EQ(watched.shrunk(300).after.decisions, 2u);  // the program, and that its delays are steady
+}
+
+// Of a failure that needs most parcels lost, each of them could stay.
+TEST(Shrink, MakesCertainWhatBefallsManyParcels) {
+  int asked = 0;
+  const Watched watched("net.drop id=1 start=0 end=6000000000 permille=950",
+                        [&](const PeerMessage& message, io::Duration) {
+                          REEL_CHECK(!std::holds_alternative<VoteRequest>(message.body) || ++asked < 25);
+                        });
+  EXPECT_EQ(watched.shrunk(500).after.decisions, 1u);
 }
 
 // Clients whose choices are all neutral could give up every request, or never end: no run would lose their choices then, and one
