@@ -103,7 +103,7 @@ function(reel_test name)
     set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
   endif()
   if(CMAKE_BUILD_TYPE STREQUAL "Release")
-    target_compile_options(${name} PRIVATE -O1)  # a third less to compile; what runs long lies in the libraries
+    target_compile_options(${name} PRIVATE -Og)  # a third less to compile than at -O1; what runs long lies in the libraries
   endif()
   target_link_libraries(${name} PRIVATE ${ARG_LIBS} GTest::gtest GTest::gtest_main Threads::Threads)
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST PROPERTIES TIMEOUT ${ARG_TIMEOUT})

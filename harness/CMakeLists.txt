@@ -92,6 +92,7 @@ if(REEL_REAL)
                  command/feed.cc command/feed_group.cc command/feed_output.cc command/lookup.cc command/node.cc
                  command/node_readmit.cc command/resolve.cc command/status.cc command/submit.cc command/up.cc)
   target_link_libraries(reel PRIVATE reel_allocator reel_backup reel_serving reel_submission_line reel_history reel_bench reel_real_programs nlohmann_json::nlohmann_json)
+  set_target_properties(reel PROPERTIES UNITY_BUILD_BATCH_SIZE 16)  # each unit compiles CLI11 and JSON anew
   # Its nodes call it in place of io::checksum(span) and of liburing.
   set(checksum_symbol _ZN4reel2io8checksumESt4spanIKSt4byteLm18446744073709551615EE)
   add_executable(integrity_benchmark bench/integrity_benchmark.cc)
