@@ -30,7 +30,7 @@ target_link_libraries(reel_campaign PUBLIC reel_simulation PRIVATE fmt::fmt nloh
 add_library(reel_refusal STATIC process/progress.cc process/refusal.cc)
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
-                                            command/simulation_flags.cc command/trace.cc)
+                                            command/simulation_flags.cc command/trace.cc process/huge_pages.cc)
 target_link_libraries(reel_simulation_commands PUBLIC reel_campaign reel_refusal CLI11::CLI11 fmt::fmt
                       PRIVATE nlohmann_json::nlohmann_json)
 # Histories of any system, and their judges.

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
+#include "harness/process/huge_pages.h"
 #include "harness/process/progress.h"
 #include "harness/replay/exploration.h"
 #include "harness/replay/recording.h"
@@ -53,6 +54,7 @@ explorer::Exploration ExploreCommand::search(double& seconds) const {
   limits.go_on = [&](const explorer::Progress& progress) {
     const double now = seconds_since(start);
     if (now - shown >= 1) {
+      if (shown == 1) prefer_huge_pages(limits.bytes_max);  // it is no small search
       shown = now;
       show(line_of(progress, now));
     }

@@ -24,9 +24,17 @@ class KnownStates {
  public:
   explicit KnownStates(const MessageSets& sets) : sets_(sets), slots_(1024) {}
 
-  // One after the other, with other work in between, these make a question about the key cheap.
-  void prefetch_key(std::uint64_t key) const { __builtin_prefetch(&slots_[key & (slots_.size() - 1)]); }
-  void prefetch_states(std::uint64_t key) const { __builtin_prefetch(slots_[place_of(key)].states.data()); }
+  // One after the other, with other work in between, these make a question about the key cheap. All such are inlined by force: to
+  // GCC 12 a function that only prefetches has no effect, and it drops the calls.
+  [[gnu::always_inline]] void prefetch_key(std::uint64_t key) const {
+    __builtin_prefetch(&slots_[key & (slots_.size() - 1)]);
+  }
+  [[gnu::always_inline]] void prefetch_states(std::uint64_t key) const {
+    constexpr std::size_t kInLine = 64 / sizeof(Known);
+    const std::vector<Known>& states = slots_[place_of(key)].states;
+    for (std::size_t i = 0; i < states.size() && i < 4 * kInLine; i += kInLine)
+      __builtin_prefetch(&states[i]);
+  }
 
   // Does one of them dominate it, or is it one of them?
   [[nodiscard]] bool covers(const Sighting& sighting);

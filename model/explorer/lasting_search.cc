@@ -272,7 +272,6 @@ std::size_t LastingSearch::canonical(const State& state, std::uint64_t& key) con
 Sighting LastingSearch::sighting_of(const State& state) {
   Sighting sighting;
   const std::size_t permutation = canonical(state, sighting.key);
-  known_.prefetch_key(sighting.key);
   sighting.sent = sets_.renamed(state.sent, permutation);
   sighting.used = state.used;
   for (std::uint32_t node = 0; node < bounds_.nodes; ++node) {
@@ -341,7 +340,7 @@ void LastingSearch::take_steps(const State& from) {
     } else if (recent_.add(successor.state)) {
       successor.sighting = sighting_of(successor.state);
       successor.asleep = sleep_set_after(successor.taken);
-      std::swap(successors_[unknown++], successor);
+      successors_[unknown++] = successor;
     }
   }
   successors_.resize(unknown);
@@ -379,6 +378,8 @@ void LastingSearch::look_up_transitions() {
 }
 
 void LastingSearch::keep_new_ones(const State& from) {
+  // Side by side: a prefetch waits until its page is found, and only neighbours wait together.
+  for (const Successor& successor : successors_) known_.prefetch_key(successor.sighting.key);
   for (const Successor& successor : successors_) known_.prefetch_states(successor.sighting.key);
   for (const Successor& successor : successors_) {
     if (known_.covers(successor.sighting)) continue;

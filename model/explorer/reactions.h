@@ -35,7 +35,7 @@ class Reactions {
   }
   static SentSpan sent_by(const Transition& transition) { return {transition.first_sent, transition.sent}; }
   bool are_equal(SentSpan one, SentSpan other) const;
-  void prefetch(ReplicaNumber replica) const {
+  [[gnu::always_inline]] void prefetch(ReplicaNumber replica) const {
     if (const std::size_t at = replica * stride_; at < words_.size()) __builtin_prefetch(&words_[at]);
   }
   std::size_t bytes() const {

@@ -138,7 +138,7 @@ class Steps {
   std::uint8_t node_class(ReplicaNumber replica) const { return briefs_[replica].node_class; }
   bool heeds_contact(ReplicaNumber replica) const { return briefs_[replica].heeds_contact; }
   // Of a replica whose digests are wanted soon.
-  void prefetch(ReplicaNumber replica) const {
+  [[gnu::always_inline]] void prefetch(ReplicaNumber replica) const {
     __builtin_prefetch((keeps_skeletons_ ? skeletons_ : digests_).data() + replica * names_.size());
   }
   // Of the replica under each permutation: [0, permutations()).

@@ -15,7 +15,9 @@ class Visited {
   // True if it was not there. Amortised O(1), one or two cache misses.
   bool insert(std::uint64_t fingerprint);
   // Makes a later insert() of this fingerprint cheaper.
-  void prefetch(std::uint64_t fingerprint) const { __builtin_prefetch(&slot_of(fingerprint)); }
+  [[gnu::always_inline]] void prefetch(std::uint64_t fingerprint) const {
+    __builtin_prefetch(&slot_of(fingerprint));
+  }
   std::uint64_t size() const { return size_; }
   std::uint64_t bytes() const { return slots_ * sizeof(std::uint64_t); }
 
