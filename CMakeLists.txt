@@ -89,19 +89,16 @@ if(REEL_TESTS)
 endif()
 
 # reel_test(NAME source... LIBS lib...): the GoogleTest binary of a room, or of a part of it that takes long; each test is a
-# ctest of its own. SEPARATE: the sources are compiled one by one, for each has its own meaning of the same short names.
+# ctest of its own. Where sources have their own meanings of the same short names, each has a namespace named after it.
 function(reel_test name)
   if(NOT REEL_TESTS)
     return()
   endif()
-  cmake_parse_arguments(ARG "SEPARATE" "TIMEOUT" "LIBS" ${ARGN})
+  cmake_parse_arguments(ARG "" "TIMEOUT" "LIBS" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
   add_executable(${name} ${ARG_UNPARSED_ARGUMENTS})
-  if(ARG_SEPARATE)
-    set_target_properties(${name} PROPERTIES UNITY_BUILD OFF)
-  endif()
   if(CMAKE_BUILD_TYPE STREQUAL "Release")
     target_compile_options(${name} PRIVATE -Og)  # a third less to compile than at -O1; what runs long lies in the libraries
   endif()

@@ -57,7 +57,7 @@ reel_test(harness_scenarios_test scenarios/damaged_history_test.cc scenarios/ele
                                  scenarios/failing_disks_test.cc scenarios/history_test.cc
                                  scenarios/reads_and_disks_test.cc scenarios/replication_test.cc
                                  scenarios/transactions_test.cc LIBS reel_testing)
-reel_test(testing_cluster_test testing/cluster_test.cc testing/state_machine_test.cc SEPARATE LIBS reel_testing)
+reel_test(testing_cluster_test testing/cluster_test.cc testing/state_machine_test.cc LIBS reel_testing)
 if(REEL_TESTS)
   add_test(NAME golden_traces COMMAND ${CMAKE_SOURCE_DIR}/harness/checks/replay_traces $<TARGET_FILE:reel-sim>)
   set_tests_properties(golden_traces PROPERTIES TIMEOUT 300)

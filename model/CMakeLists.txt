@@ -9,10 +9,10 @@ add_library(reel_checkers STATIC dependencies.cc dependency_graph.cc frontier.cc
                                  order_search.cc sequential.cc transactions.cc witness.cc)
 target_link_libraries(reel_checkers PUBLIC reel_ports)
 reel_test(checkers_test idle_test.cc key_value_test.cc linearizability_test.cc order_search_test.cc transactions_test.cc
-          witness_test.cc SEPARATE LIBS reel_checkers)
+          witness_test.cc LIBS reel_checkers)
 reel_test(oracles_test bank_oracle_test.cc consensus_oracle_test.cc feed_oracle_test.cc lock_oracle_test.cc
           log_oracle_test.cc overload_oracle_test.cc raft_specification_test.cc reader_group_oracle_test.cc retry_oracle_test.cc
-          state_machine_oracle_test.cc SEPARATE LIBS reel_model)
+          state_machine_oracle_test.cc LIBS reel_model)
 # Every interleaving of small clusters of the production core.
 add_library(reel_explorer STATIC explorer/bounds.cc explorer/explorer.cc explorer/judge.cc explorer/known_states.cc explorer/lasting_search.cc explorer/message_sets.cc explorer/playback.cc explorer/reactions.cc
                                  explorer/replica.cc explorer/steps.cc explorer/visited.cc explorer/world.cc)

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::model {
+namespace reel::model::bank_oracle_test {
 namespace {
 
 using Verb = BankOperation::Verb;
@@ -79,4 +79,4 @@ TEST(BankOracle, ConvictsOutcomesThatAreNotTrue) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::bank_oracle_test

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-namespace reel::model {
+namespace reel::model::consensus_oracle_test {
 namespace {
 
 constexpr GroupId kGroup{1};
@@ -754,4 +754,4 @@ TEST(ConsensusOracle, SnapshotsThatAreWrong) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::consensus_oracle_test

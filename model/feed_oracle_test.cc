@@ -4,7 +4,7 @@
 
 #include <functional>
 
-namespace reel::model {
+namespace reel::model::feed_oracle_test {
 namespace {
 
 // Transaction `id`: header and digest are the id, its time a hundred more, its lock by its last bit.
@@ -69,4 +69,4 @@ TEST(FeedOracle, FindsEachKindOfWrong) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::feed_oracle_test

@@ -8,7 +8,7 @@
 #include "model/linearizability.h"
 #include "model/sequential.h"
 
-namespace reel::model {
+namespace reel::model::idle_test {
 namespace {
 
 using History = std::vector<Operation>;
@@ -96,4 +96,4 @@ TEST(Idle, NoVerdictDependsOnIdleOnes) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::idle_test

@@ -11,7 +11,7 @@
 #include "model/linearizability.h"
 #include "model/witness.h"
 
-namespace reel::model {
+namespace reel::model::key_value_test {
 namespace {
 
 using History = std::vector<Operation>;
@@ -288,4 +288,4 @@ TEST(Interned, NumbersStayWhenItGrows) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::key_value_test

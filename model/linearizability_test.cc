@@ -12,7 +12,7 @@
 #include "model/sequential.h"
 #include "model/witness.h"
 
-namespace reel::model {
+namespace reel::model::linearizability_test {
 namespace {
 
 using History = std::vector<Operation>;
@@ -662,4 +662,4 @@ TEST(Frontier, FindsMembersAfterGrowth) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::linearizability_test

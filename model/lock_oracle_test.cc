@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::model {
+namespace reel::model::lock_oracle_test {
 namespace {
 
 using Key = LockRequest::Key;
@@ -58,4 +58,4 @@ TEST(LockOracle, ConvictsAWindowThatIsTooSmall) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::lock_oracle_test

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-namespace reel::model {
+namespace reel::model::log_oracle_test {
 namespace {
 
 constexpr NodeId kA{1};
@@ -211,4 +211,4 @@ TEST(LogOracle, ClaimsAreBounded) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::log_oracle_test

@@ -9,7 +9,7 @@
 
 #include "model/test_transactions.h"
 
-namespace reel::model::testing {
+namespace reel::model::testing::order_search_test {
 namespace {
 
 bool has_order(const std::vector<ClientTransaction>& history, OrderRules rules) {
@@ -140,4 +140,4 @@ TEST(OrderSearch, WhatWasLookedAtIsNotLookedAtAgainAndAgain) {
 }
 
 }  // namespace
-}  // namespace reel::model::testing
+}  // namespace reel::model::testing::order_search_test

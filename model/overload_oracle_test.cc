@@ -4,7 +4,7 @@
 
 #include <vector>
 
-namespace reel::model {
+namespace reel::model::overload_oracle_test {
 namespace {
 
 constexpr NodeId kClient(101);
@@ -68,4 +68,4 @@ TEST(OverloadOracle, GoodputIsSteady) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::overload_oracle_test

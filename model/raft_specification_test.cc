@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::model {
+namespace reel::model::raft_specification_test {
 namespace {
 
 constexpr GroupId kGroup{1};
@@ -158,4 +158,4 @@ TEST(RaftSpecification, SnapshotsAreOfWhatWasCommitted) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::raft_specification_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::model {
+namespace reel::model::reader_group_oracle_test {
 namespace {
 
 constexpr MemberId kAnn{0, 1};
@@ -67,4 +67,4 @@ TEST(ReaderGroupOracle, FindsGapsRepeatsAndWhatWasNeverGiven) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::reader_group_oracle_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::model {
+namespace reel::model::retry_oracle_test {
 namespace {
 
 class RetryOracleTest : public testing::Test {
@@ -58,4 +58,4 @@ TEST_F(RetryOracleTest, WhatIsRefusedWantsAPause) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::retry_oracle_test

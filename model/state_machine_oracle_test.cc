@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::model {
+namespace reel::model::state_machine_oracle_test {
 namespace {
 
 // A machine that lacks a transaction, or has one twice, could pass for one that is only behind or ahead.
@@ -40,4 +40,4 @@ TEST(StateMachineOracle, AnswersKnowWhatSomebodyWasTold) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::state_machine_oracle_test

@@ -8,7 +8,7 @@
 
 #include "model/test_transactions.h"
 
-namespace reel::model::testing {
+namespace reel::model::testing::transactions_test {
 namespace {
 
 // ---- each anomaly by itself: the smallest history that shows it, and what it leaves standing -----------------------
@@ -574,4 +574,4 @@ TEST(Transactions, OneLieAmongTenThousandIsFound) {
 }
 
 }  // namespace
-}  // namespace reel::model::testing
+}  // namespace reel::model::testing::transactions_test

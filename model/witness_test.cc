@@ -4,7 +4,7 @@
 
 #include <vector>
 
-namespace reel::model {
+namespace reel::model::witness_test {
 namespace {
 
 Operation write(std::uint64_t value, std::uint64_t call, std::uint64_t returned = Operation::kOpen) {
@@ -56,4 +56,4 @@ TEST(Witness, RefusesAnOrderAgainstTime) {
 }
 
 }  // namespace
-}  // namespace reel::model
+}  // namespace reel::model::witness_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::testing {
+namespace reel::testing::cluster_test {
 namespace {
 
 std::string text_of(const Cluster& cluster) {
@@ -189,4 +189,4 @@ TEST(TestingCluster, RepeatsBitForBit) {
 }
 
 }  // namespace
-}  // namespace reel::testing
+}  // namespace reel::testing::cluster_test

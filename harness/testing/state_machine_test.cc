@@ -7,7 +7,7 @@
 
 #include "harness/testing/cluster.h"
 
-namespace reel::testing {
+namespace reel::testing::state_machine_test {
 namespace {
 
 // Who has which telephone number. Transactions say "ann=50", or "ann=" when she has none any more.
@@ -154,4 +154,4 @@ TEST(StateMachine, ComesToANewDisk) {
 }
 
 }  // namespace
-}  // namespace reel::testing
+}  // namespace reel::testing::state_machine_test

@@ -2,4 +2,4 @@ add_library(reel_client STATIC appender.cc applier.cc call_timeout.cc calls.cc c
                         question.cc reader.cc submitter.cc)
 target_link_libraries(reel_client PUBLIC reel_log)
 reel_test(client_test appender_test.cc call_timeout_test.cc client_test.cc group_reader_test.cc reader_test.cc submitter_test.cc
-          SEPARATE LIBS reel_client)
+          LIBS reel_client)

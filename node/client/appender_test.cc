@@ -4,7 +4,7 @@
 
 #include "node/client/reader.h"
 
-namespace reel::client {
+namespace reel::client::appender_test {
 namespace {
 
 io::Now at(std::int64_t ms) { return {io::Instant{io::milliseconds(ms).ns}, {}, {}}; }
@@ -429,4 +429,4 @@ TEST(Reader, AsksTheNextNodeAfterItsDeadline) {
 }
 
 }  // namespace
-}  // namespace reel::client
+}  // namespace reel::client::appender_test

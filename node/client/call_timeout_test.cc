@@ -9,7 +9,7 @@
 #include "node/client/reader.h"
 #include "node/client/submitter.h"
 
-namespace reel::client {
+namespace reel::client::call_timeout_test {
 namespace {
 
 constexpr std::uint64_t kLarge = 1u << 20;
@@ -94,4 +94,4 @@ TEST(CallTimeout, LetsEveryKindOfCallThroughASlowLink) {
 }
 
 }  // namespace
-}  // namespace reel::client
+}  // namespace reel::client::call_timeout_test

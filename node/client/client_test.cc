@@ -4,7 +4,7 @@
 
 #include <stdexcept>
 
-namespace reel::client {
+namespace reel::client::client_test {
 namespace {
 
 using Kind = SubmitOutcome::Kind;
@@ -752,4 +752,4 @@ TEST(ClientMember, IsGoneWhenItsClientIsClosed) {
 }
 
 }  // namespace
-}  // namespace reel::client
+}  // namespace reel::client::client_test

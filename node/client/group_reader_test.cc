@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::client {
+namespace reel::client::group_reader_test {
 namespace {
 
 constexpr MemberId kSelf{7, 7};
@@ -297,4 +297,4 @@ TEST_F(DroppedHistory, OfItsOwnShareEndsTheMember) {
 }
 
 }  // namespace
-}  // namespace reel::client
+}  // namespace reel::client::group_reader_test

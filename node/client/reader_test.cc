@@ -4,7 +4,7 @@
 
 #include <map>
 
-namespace reel::client {
+namespace reel::client::reader_test {
 namespace {
 
 // One of three nodes is gone without a word, and the log is at its end: what comes next would wait for that one's timeout, again
@@ -37,4 +37,4 @@ TEST(Reader, HardlyEverAsksWhoeverIsSilent) {
 }
 
 }  // namespace
-}  // namespace reel::client
+}  // namespace reel::client::reader_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::client {
+namespace reel::client::submitter_test {
 namespace {
 
 using Kind = SubmitOutcome::Kind;
@@ -470,4 +470,4 @@ TEST(Submitter, AllRequestsOfASessionSayTheSameOfItsOpening) {
 }
 
 }  // namespace
-}  // namespace reel::client
+}  // namespace reel::client::submitter_test

@@ -6,7 +6,7 @@
 
 #include "io/ports/checksum.h"
 
-namespace reel::cluster {
+namespace reel::cluster::cluster_state_test {
 namespace {
 
 constexpr MemberId kAnn{0, 1};
@@ -278,4 +278,4 @@ TEST_F(ClusterStateTest, RandomLivesKeepTheInvariants) {
 }
 
 }  // namespace
-}  // namespace reel::cluster
+}  // namespace reel::cluster::cluster_state_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::cluster {
+namespace reel::cluster::commands_test {
 namespace {
 
 std::vector<Command> samples() {
@@ -77,4 +77,4 @@ TEST(Commands, NamesArePlain) {
 }
 
 }  // namespace
-}  // namespace reel::cluster
+}  // namespace reel::cluster::commands_test

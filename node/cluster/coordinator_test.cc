@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::cluster {
+namespace reel::cluster::coordinator_test {
 namespace {
 
 constexpr MemberId kAnn{0, 1};
@@ -334,4 +334,4 @@ TEST_F(CoordinatorTest, MalformedCallsAreRefused) {
 }
 
 }  // namespace
-}  // namespace reel::cluster
+}  // namespace reel::cluster::coordinator_test

@@ -10,4 +10,4 @@ if(REEL_TESTS)
 endif()
 reel_test(raft_test compaction_test.cc damage_test.cc election_test.cc pause_test.cc progress_test.cc quorum_test.cc
           raft_test.cc repair_test.cc replication_test.cc
-          SEPARATE LIBS reel_raft_testing)
+          LIBS reel_raft_testing)

@@ -10,7 +10,7 @@
 #include "node/raft/configuration_codec.h"
 #include "node/raft/test_network.h"
 
-namespace reel::raft {
+namespace reel::raft::compaction_test {
 namespace {
 
 constexpr NodeId kA(1);
@@ -426,4 +426,4 @@ TEST(Compaction, CoveredIsNoNack) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::compaction_test

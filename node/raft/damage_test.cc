@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace reel::raft {
+namespace reel::raft::damage_test {
 namespace {
 
 // What is true of one voter's copy of an entry.
@@ -135,4 +135,4 @@ TEST(Damage, BothHalvesOfAJointConfigurationMustBeAsked) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::damage_test

@@ -4,7 +4,7 @@
 #include "node/raft/raft.h"
 #include "node/raft/test_steps.h"
 
-namespace reel::raft {
+namespace reel::raft::election_test {
 namespace {
 
 // ---- elections
@@ -285,4 +285,4 @@ TEST(Raft, TransferToNobodyUseful) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::election_test

@@ -3,7 +3,7 @@
 
 #include "node/raft/test_network.h"
 
-namespace reel::raft {
+namespace reel::raft::pause_test {
 namespace {
 
 constexpr NodeId kA(1);
@@ -73,4 +73,4 @@ TEST_F(Pause, IsNotForWhoeverHasCommittedNothing) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::pause_test

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace reel::raft {
+namespace reel::raft::progress_test {
 namespace {
 
 TEST(InflightWindow, CountsWhatIsOut) {
@@ -77,4 +77,4 @@ TEST(Progress, ProbingForgetsTheWindow) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::progress_test

@@ -4,7 +4,7 @@
 
 #include "node/raft/configuration_codec.h"
 
-namespace reel::raft {
+namespace reel::raft::quorum_test {
 namespace {
 
 VoterSet first(std::size_t count, std::uint64_t from = 1) {
@@ -83,7 +83,7 @@ TEST(Quorum, SixAndSeven) {
 TEST(Quorum, JointNeedsBothHalves) {
   // In transition, a majority of one half alone must neither elect nor commit (S11).
   const Configuration joint{first(3, 1), first(3, 3), {}};  // {1,2,3} and {3,4,5}
-  const auto granted_by = [&](std::vector<std::uint64_t> nodes) {
+  const auto granted_by = [&](const std::vector<std::uint64_t>& nodes) {
     return count_votes(joint, [nodes](NodeId node) -> std::optional<bool> {
       if (std::find(nodes.begin(), nodes.end(), node.value) != nodes.end()) return true;
       return {};
@@ -169,4 +169,4 @@ TEST(ConfigurationCodec, RefusesEveryOtherByteString) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::quorum_test

@@ -6,7 +6,7 @@
 
 #include "node/raft/test_steps.h"
 
-namespace reel::raft {
+namespace reel::raft::raft_test {
 namespace {
 
 // ---- the ordinary course
@@ -544,4 +544,4 @@ TEST(Raft, RareBranchesAreLegal) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::raft_test

@@ -8,7 +8,7 @@
 #include "io/ports/checksum.h"
 #include "node/raft/test_network.h"
 
-namespace reel::raft {
+namespace reel::raft::repair_test {
 namespace {
 
 constexpr NodeId kA(1);
@@ -451,4 +451,4 @@ TEST(Repair, ALoneNodeDecidesForItself) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::repair_test

@@ -5,7 +5,7 @@
 #include "node/raft/raft.h"
 #include "node/raft/test_steps.h"
 
-namespace reel::raft {
+namespace reel::raft::replication_test {
 namespace {
 
 // ---- the follower's log
@@ -469,4 +469,4 @@ TEST(Raft, RemovedNodeWithTheLongestLogIsStillNeeded) {
 }
 
 }  // namespace
-}  // namespace reel::raft
+}  // namespace reel::raft::replication_test
