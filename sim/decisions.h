@@ -97,16 +97,16 @@ class Decisions {
 
   // Choices of the kinds in `neutral` are neutral, whatever the others are; but identities, drawn by bits(), stay
   // seeded there: they name things and choose nothing, and two things of one name are another world.
-  explicit Decisions(std::uint64_t seed, Missing missing = Missing::seeded, ChoiceSet neutral = {})
-      : seed_(seed), missing_(missing), neutral_(neutral) {
+  // Of the kinds in `steady`, the neutral value of exponential() is its mean: what is slow stays slow without its noise.
+  explicit Decisions(std::uint64_t seed, Missing missing = Missing::seeded, ChoiceSet neutral = {},
+                     ChoiceSet steady = {})
+      : seed_(seed), missing_(missing), neutral_(neutral), steady_(steady) {
     plain_ = nothing_special();
   }
 
   // Replaces the results of the named choices. Values outside a choice's range are cut to it, so an edited
   // list stays legal whatever the code around it became. Later entries win.
   void override_with(std::span<const Override> overrides);
-  // Of these kinds, the neutral value of exponential() is its mean: what is slow stays slow when its noise is taken away.
-  void set_steady(ChoiceSet kinds) { steady_ = kinds; }
   void set_listener(DecisionListener* listener);
 
   std::uint64_t seed() const { return seed_; }

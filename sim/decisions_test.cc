@@ -148,10 +148,9 @@ TEST(Decisions, ALoggedRunReplaysFromItsLog) {
 TEST(Decisions, SteadyDelaysLastTheirMean) {
   // A slow disk without its noise could be a fast one, or delays that are not neutral could lose their noise.
   const ChoiceKey disk{Choice::disk_latency, 1, 2, 3}, link{Choice::net_latency, 1, 2, 3};
-  Decisions seeded(5),
-      some(5, Decisions::Missing::seeded, ChoiceSet().set(static_cast<std::size_t>(disk.kind)));
-  EXPECT_EQ(some.exponential(disk, 500), 0u);
-  some.set_steady(ChoiceSet().set());
+  const ChoiceSet neutral = ChoiceSet().set(static_cast<std::size_t>(disk.kind));
+  EXPECT_EQ(Decisions(5, Decisions::Missing::seeded, neutral).exponential(disk, 500), 0u);
+  Decisions seeded(5), some(5, Decisions::Missing::seeded, neutral, ChoiceSet().set());
   EXPECT_EQ(some.exponential(disk, 500), 500u);
   EXPECT_EQ(some.exponential(link, 500), seeded.exponential(link, 500));
 }

@@ -93,7 +93,7 @@ void World::LifePorts::cancel(io::CallId call) {
 
 World::World(const WorldOptions& options)
     : options_(options),
-      decisions_(options.seed, options.missing, options.neutral),
+      decisions_(options.seed, options.missing, options.neutral, options.steady),
       network_(*this, options.network) {}
 
 World::~World() {

@@ -72,6 +72,7 @@ struct WorldOptions {
   std::int64_t wall_epoch_ns = 1'700'000'000'000'000'000;  // true wall time at world time 0
   Decisions::Missing missing = Decisions::Missing::seeded;
   ChoiceSet neutral{};  // kinds of choices that are neutral in any case
+  ChoiceSet steady{};   // kinds whose neutral delay is their mean
 };
 
 struct CrashOrder {

@@ -237,6 +237,7 @@ class Shrinker {
       for (std::size_t i = 0; i < std::min(kAtOnce, tries - from); ++i)
         others.push_back(other_worlds_.next(candidates[turn(i)]));
       const auto found = adopt_first(others);
+      if (!found && spent()) break;  // some were not run: nothing is known of their worlds
       for (std::size_t i = 0; i < (found ? *found + 1 : others.size()); ++i)
         other_worlds_.learn(candidates[turn(i)], others[i], found == i);
       if (found) return turn(*found);

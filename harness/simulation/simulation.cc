@@ -50,11 +50,11 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   drawn.set_listener(listener);
   shape_ = draw_shape(options, drawn);
   shape_.world.neutral = options.cuts.neutral;
+  shape_.world.steady = options.cuts.steady;
   if (options.cuts.respin != 0)
     shape_.world.seed = io::keyed_hash(options.seed, {kRespin, options.cuts.respin});
   world_ = std::make_unique<sim::World>(shape_.world);
   world_->decisions().override_with(overrides);
-  world_->decisions().set_steady(options.cuts.steady);
   world_->decisions().set_listener(listener);
   for (std::uint32_t node = 1; node <= shape_.nodes; ++node) voters_.push_back(NodeId(node));
   partitions_ = shape_.view_clients > 0   ? shape_.view_partitions
