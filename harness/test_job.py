@@ -201,7 +201,7 @@ def deeper(run):
                  ["build release", "build asan"])
     run.campaign("tidy", ["harness/checks/tidy.py", BUILD / "release", "180"], 200, ["build release"])
     run.campaign("fuzzing", ["fuzz/run_fuzzers", "10"], 120, ["build asan"])
-    # Building them, and hearing that the clean tree is silent, takes most of it.
+    # After both builds: they leave in the compiler's cache all that it needs but the node.
     minutes = max(12, min(15, (AIM_CI_S - run.elapsed()) / 60 - 1))
     run.campaign("planted bugs", ["fuzz/planted/run", "--no-assertions", "--share", f"{number % 8}/8",
                                   "--minutes", f"{minutes:.1f}"], int(60 * minutes))

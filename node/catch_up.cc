@@ -32,6 +32,10 @@ void CatchUp::resume(const segments::Seal& draft, DiskQueue& out) {
   snapshot_file_->resume(out);
 }
 
+void CatchUp::want(Index offered) {
+  if (step_ == Step::snapshot && !snapshot_file_) wanted_ = offered;
+}
+
 std::optional<ArchiveRequest> CatchUp::question() const {
   if (step_ == Step::snapshot) {
     if (snapshot_file_ && !snapshot_file_->has_room()) return std::nullopt;

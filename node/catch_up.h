@@ -35,9 +35,7 @@ class CatchUp {
   bool resumed() const { return resumed_at_ > 0; }
   // Who leads now offers a snapshot of this entry: whoever had the one that was wanted may be gone. One that has begun to come
   // is brought to its end.
-  void want(Index offered) {
-    if (step_ == Step::snapshot && !snapshot_file_) wanted_ = offered;
-  }
+  void want(Index offered);
   // The snapshot alone will do: what is missing of history is brought later, if anybody has it (mender.h).
   // A segment that has begun to come is brought to its end.
   void leave_history_out() {

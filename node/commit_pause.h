@@ -22,15 +22,7 @@ class CommitPause {
 
   // Begins one of this length, or of the longest that there is. What is left of it, or of the one that is under way; as an error:
   // after which time the next one may begin.
-  std::expected<io::Duration, io::Duration> begin(io::Instant now, io::Duration wanted) {
-    if (end_ == io::kNever) {
-      if (now < next_) return std::unexpected(next_ - now);
-      const io::Duration length = std::clamp(wanted, io::Duration{0}, longest_);
-      end_ = now + length;
-      next_ = now + length * kOfTime;
-    }
-    return std::max(end_ - now, io::Duration{0});
-  }
+  std::expected<io::Duration, io::Duration> begin(io::Instant now, io::Duration wanted);
   // When ends() has to be asked; kNever: none is under way.
   io::Instant end() const { return end_; }
   // True once for each, when its time has come.

@@ -34,14 +34,7 @@ class PeerLives {
     later,  // it has come back since
     over,   // a late message, or an old copy of its disk: what it promises counts nothing
   };
-  Heard hear(NodeId peer, Incarnation life) {
-    const auto [at, first] = latest_.try_emplace(peer, life);
-    if (first) return Heard::first;
-    if (life == at->second) return Heard::known;
-    if (life < at->second) return Heard::over;
-    at->second = life;
-    return Heard::later;
-  }
+  Heard hear(NodeId peer, Incarnation life);
   // Zero: none was heard of.
   Incarnation latest(NodeId peer) const {
     const auto at = latest_.find(peer);

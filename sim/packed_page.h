@@ -35,7 +35,7 @@ inline constexpr std::byte kZeros[1024]{};
 
 // At least a byte, also of zeros; nothing if that would save less than half.
 [[nodiscard]] inline io::Bytes packed(std::span<const std::byte> sector) {
-  REEL_ASSERT(sector.size() == io::kSectorBytes);
+  REEL_CHECK(sector.size() == io::kSectorBytes);
   const std::size_t all = used_bytes_of(sector);
   if (all == 0) return io::Bytes::unowned(std::span(kZeros).first(1));
   if (all <= io::kSectorBytes / 2) return io::Bytes::copy_of(sector.first(all));

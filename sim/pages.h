@@ -23,13 +23,13 @@ class Pages {
     chunks_.resize((size + kChunk - 1) / kChunk);
   }
   const Page& operator[](std::uint64_t number) const {
-    REEL_ASSERT(number < size_);
+    REEL_CHECK(number < size_);
     const std::vector<Page>& chunk = chunks_[number / kChunk];
     return chunk.empty() ? empty_ : chunk[number % kChunk];
   }
   // Returns what was there.
   Page set(std::uint64_t number, Page page) {
-    REEL_ASSERT(number < size_);
+    REEL_CHECK(number < size_);
     std::vector<Page>& chunk = chunks_[number / kChunk];
     if (chunk.empty() && page.empty()) return {};
     if (chunk.empty()) chunk.resize(kChunk);

@@ -19,7 +19,7 @@ class RecentPages {
  public:
   // A page of this content. Never a slice of what was written: that would keep the whole buffer.
   [[nodiscard]] Page like(std::span<const std::byte> sector) {
-    REEL_ASSERT(sector.size() == io::kSectorBytes);
+    REEL_CHECK(sector.size() == io::kSectorBytes);
     Page& page = pages_[io::digest64(sector.subspan(kSampleAt, kSampleBytes)) % pages_.size()];
     if (page != io::Bytes::unowned(sector)) {
       // Not Bytes::copy_of: its owner lies before the content, and the two would take the allocator's next size.

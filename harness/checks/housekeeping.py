@@ -36,6 +36,8 @@ def main():
         text = (tree.ROOT / path).read_text(errors="replace")
         for match in UNFINISHED.finditer(text):
             findings.append(f"{path}:{text.count(chr(10), 0, match.start()) + 1}: unfinished: {match.group()}")
+        if path.endswith(".h") and re.search(r"(?<!#define )\bREEL_ASSERT\(", text):
+            findings.append(f"{path}: a header uses REEL_CHECK, not REEL_ASSERT (io/ports/assert.h)")
         if tree.is_test(path):
             findings += [f"{path}:{line}: the test does not say what could go wrong" for line in unexplained_tests(text)]
     tree.finish("housekeeping", findings, f"{len(files)} files")

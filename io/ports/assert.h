@@ -24,7 +24,8 @@ AssertionHook set_assertion_hook(AssertionHook hook);
   } while (false)
 #endif
 
-// Holds in every build, also with node assertions compiled out: simulator, checkers and adapters use it.
+// Holds in every build, also with node assertions compiled out: simulator, checkers and adapters use it. So do headers,
+// for the bounds of memory: what includes them is then the same code in both builds, and is compiled once.
 #define REEL_CHECK(condition)                                       \
   do {                                                              \
     if (!(condition)) [[unlikely]]                                  \

@@ -261,7 +261,7 @@ FrameStream::Read FrameStream::receive(capnp::ReaderOptions options) {
 }
 
 void FrameStream::authenticate(std::uint64_t frame_bytes_max) {
-  REEL_ASSERT(frame_bytes_max <= kFrameBytesMax);
+  REEL_CHECK(frame_bytes_max <= kFrameBytesMax);
   // A caller that logs in twice keeps the larger right.
   frame_bytes_max_ = trusted_ ? std::max(frame_bytes_max_, frame_bytes_max) : frame_bytes_max;
   trusted_ = true;

@@ -72,9 +72,9 @@ struct BodyWords {
   }
   void operator()(const SnapshotOffer& offer) const { put_id(offer.last, words); }
   // Files are their hosts'; here a snapshot is the entries that it stands for.
-  void operator()(const ArchiveRequest&) const { REEL_ASSERT(false); }
-  void operator()(const ArchiveReply&) const { REEL_ASSERT(false); }
-  void operator()(const Reminder&) const { REEL_ASSERT(false); }
+  void operator()(const ArchiveRequest&) const { REEL_CHECK(false); }
+  void operator()(const ArchiveReply&) const { REEL_CHECK(false); }
+  void operator()(const Reminder&) const { REEL_CHECK(false); }
   void operator()(const FetchReply& reply) const {
     for (const Entry& entry : reply.entries) put_identity(entry.identity, words);
   }

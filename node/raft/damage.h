@@ -11,14 +11,6 @@
 
 namespace reel::raft {
 
-// An entry of the own log whose identity is known and whose body cannot be read.
-struct Fault {
-  Index index;
-  // Its body never became whole, so that it was perhaps never acknowledged; else it was, and is damaged since.
-  bool undecided = false;
-  bool operator==(const Fault&) const = default;
-};
-
 // Enough of a half to keep everything from being committed without them: |V| - majority + 1.
 [[nodiscard]] constexpr std::size_t blocking(std::size_t voters) { return voters - majority(voters) + 1; }
 

@@ -28,7 +28,7 @@ class IdentityLog {
   std::size_t size() const { return items_.size() - head_; }
   // Requires base().index < index <= last_index().
   const EntryIdentity& at(Index index) const {
-    REEL_ASSERT(index > base_.index && index <= last_index());
+    REEL_CHECK(index > base_.index && index <= last_index());
     return items_[head_ + (index.value - base_.index.value - 1)];
   }
   std::span<const EntryIdentity> entries() const { return std::span(items_).subspan(head_); }
@@ -47,6 +47,14 @@ class IdentityLog {
   EntryId base_;
   std::vector<EntryIdentity> items_;  // the log is [head_, end)
   std::size_t head_ = 0;
+};
+
+// An entry of the own log whose identity is known and whose body cannot be read.
+struct Fault {
+  Index index;
+  // Its body never became whole, so that it was perhaps never acknowledged; else it was, and is damaged since.
+  bool undecided = false;
+  bool operator==(const Fault&) const = default;
 };
 
 }  // namespace reel::raft

@@ -48,7 +48,7 @@ namespace detail {
 // this for every acknowledgement.
 template <class Value, class ValueOf>
 Value majority_value(const VoterSet& voters, const ValueOf& value_of) {
-  REEL_ASSERT(voters.size() <= kVotersMax);
+  REEL_CHECK(voters.size() <= kVotersMax);
   if (voters.empty()) return Value{};
   std::array<Value, kVotersMax> falling{};
   std::size_t count = 0;

@@ -24,7 +24,6 @@
 #include "node/client_message.h"
 #include "node/knob.h"
 #include "node/message.h"
-#include "node/raft/damage.h"
 #include "node/raft/identity_log.h"
 #include "node/raft/progress.h"
 #include "node/raft/quorum.h"

@@ -10,6 +10,7 @@
 
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
+#include "node/raft/damage.h"
 #include "node/raft/raft.h"
 
 namespace reel::raft {

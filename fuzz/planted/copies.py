@@ -1,0 +1,89 @@
+"""Copies of the tree in which bugs are planted, built and hunted, one at a time in each.
+
+A copy is laid out and configured as the tree is, so the compiler's cache already holds whatever harness/build has compiled and neither a
+bug nor the lack of assertions changes. That is why no header has a REEL_ASSERT.
+"""
+
+import os
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent.parent
+WORK = ROOT / "build" / "planted"
+COPIED = (".h", ".cc", ".txt", ".cmake", ".capnp", ".in", ".hex", "CMakePresets.json")
+
+
+class Failure(Exception):
+    """One line that says why this hunt proves nothing."""
+
+
+def run(*command, **settings):
+    return subprocess.run([str(part) for part in command], capture_output=True, text=True, errors="replace", **settings)
+
+
+def wanted_files():
+    listed = run("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", cwd=ROOT).stdout
+    return {name for name in listed.split("\0") if name.endswith(COPIED) and (ROOT / name).is_file()}
+
+
+class Copy:
+    def __init__(self, number, sources):
+        """sources: those that will get a bug. The tree is read once: what is edited during a hunt is not hunted."""
+        self.tree = WORK / str(number)
+        self.scratch = self.tree / "build"  # hunters run there, and leave their files
+        self.scratch.mkdir(parents=True, exist_ok=True)
+        self.contents = {name: (ROOT / name).read_bytes() for name in wanted_files()}
+        self.configured = set()
+        self.restore()
+        self.apart = self.scratch / "apart.cmake"
+        # By itself a source takes a quarter of the time that it takes with seven others. But then none of its library is in the
+        # cache; which pays in node/, where most bugs are, and the assertions.
+        self.apart.write_text("".join(self.set_apart(source) for source in sorted(sources) if source.startswith("node/")))
+
+    def set_apart(self, source):
+        room = next(folder for folder in (self.tree / source).parents if (folder / "CMakeLists.txt").is_file())
+        return (f'cmake_language(DEFER CALL set_source_files_properties "{self.tree / source}" DIRECTORY "{room}" '
+                "PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)\n")
+
+    def restore(self):
+        """Makes it equal to the tree. Equal files keep their time, so that ninja leaves their objects alone."""
+        for name, content in self.contents.items():
+            target = self.tree / name
+            if not target.is_file() or target.read_bytes() != content:
+                target.parent.mkdir(parents=True, exist_ok=True)
+                target.write_bytes(content)
+        for room in set(self.tree.iterdir()) - {self.scratch}:
+            for path in [room, *room.rglob("*")]:
+                if path.is_file() and str(path.relative_to(self.tree)) not in self.contents:
+                    path.unlink()
+
+    def plant(self, patch):
+        # The copy is no repository: git must not look for one above it, or it would apply the patch there.
+        alone = {**os.environ, "GIT_CEILING_DIRECTORIES": str(WORK)}
+        done = run("git", "apply", "-C1", "--whitespace=nowarn", patch, cwd=self.tree, env=alone)
+        if done.returncode != 0:
+            raise Failure(f"the patch no longer applies ({done.stderr.strip().splitlines()[0]}): write it anew")
+
+    def program(self, name, no_assertions):
+        """Built as the copy is now."""
+        return self.build(name, "bare" if no_assertions else "release", "--preset", "release", "-DREEL_REAL=OFF",
+                          f"-DREEL_NO_NODE_ASSERTIONS={'ON' if no_assertions else 'OFF'}", f"-DCMAKE_PROJECT_INCLUDE={self.apart}")
+
+    def fuzzer(self, name):
+        return self.build(f"fuzz_{name}", "asan", "--preset", "asan", "-DREEL_TESTS=OFF")
+
+    def build(self, name, kind, *settings):
+        directory = self.scratch / kind
+        if kind not in self.configured:
+            self.build_step("cmake", *settings, "-B", directory)
+            self.configured.add(kind)
+        self.build_step("ninja", "-C", directory, name)
+        return next(path for path in directory.rglob(name) if path.is_file() and os.access(path, os.X_OK))
+
+    def build_step(self, *command):
+        # A hunt in another copy may be bounded in seconds: it goes first.
+        done = run("nice", *command, cwd=self.tree, env={**os.environ, "CCACHE_BASEDIR": str(self.tree), "CCACHE_NOHASHDIR": "1"})
+        if done.returncode != 0:
+            lines = (done.stdout + done.stderr).splitlines()
+            errors = [line for line in lines if " error: " in line]  # not the command, which has -Werror
+            raise Failure(f"does not build: {errors[0] if errors else done.stderr.strip()[-200:]}")
