@@ -1,8 +1,8 @@
 #include "harness/command/feed_output.h"
 
-#include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <nlohmann/json.hpp>
@@ -14,11 +14,26 @@ namespace {
 
 constexpr std::size_t kBufferBytes = 1u << 20;
 
+// Strict UTF-8 is what JSON can carry; anything else travels as hexadecimal digits.
 bool is_text(std::string_view data) {
-  // Strict UTF-8 is what JSON can carry; anything else travels as hexadecimal digits.
+  unsigned char highest = 0;
+  for (const unsigned char byte : data) highest = std::max(highest, byte);
+  if (highest < 0x80) return true;   // ASCII
+  if (highest > 0xF4) return false;  // is part of no character (RFC 3629)
   return nlohmann::ordered_json(data)
              .dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace)
              .find("\xEF\xBF\xBD") == std::string::npos;
+}
+
+std::string hex_digits_of(std::string_view data) {
+  constexpr const char* kDigits = "0123456789abcdef";
+  std::string digits(2 * data.size(), '0');
+  auto next = digits.begin();
+  for (const unsigned char byte : data) {
+    *next++ = kDigits[byte >> 4];
+    *next++ = kDigits[byte & 15];
+  }
+  return digits;
 }
 
 // At most so many bytes, and no part of a character if it is text.
@@ -46,9 +61,7 @@ nlohmann::ordered_json transaction_json(const log::Transaction& transaction,
   if (is_text(data)) {
     object["data"] = data;
   } else {
-    std::string hex;
-    for (const unsigned char byte : data) hex += fmt::format("{:02x}", byte);
-    object["data_hex"] = hex;
+    object["data_hex"] = hex_digits_of(data);
   }
   return object;
 }
