@@ -90,17 +90,20 @@ endif()
 
 # reel_test(NAME source... LIBS lib...): the GoogleTest binary of a room, or of a part of it that takes long; each test is a
 # ctest of its own. Where sources have their own meanings of the same short names, each has a namespace named after it.
+# BRUTE_FORCE: the tests' own code runs long, and is optimised under sanitizers, too.
 function(reel_test name)
   if(NOT REEL_TESTS)
     return()
   endif()
-  cmake_parse_arguments(ARG "" "TIMEOUT" "LIBS" ${ARGN})
+  cmake_parse_arguments(ARG "BRUTE_FORCE" "TIMEOUT" "LIBS" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT 300)
   endif()
   add_executable(${name} ${ARG_UNPARSED_ARGUMENTS})
   if(CMAKE_BUILD_TYPE STREQUAL "Release")
     target_compile_options(${name} PRIVATE -Og)  # a third less to compile than at -O1; what runs long lies in the libraries
+  elseif(ARG_BRUTE_FORCE AND REEL_ASAN)
+    target_compile_options(${name} PRIVATE -O1 $<$<BOOL:${REEL_FUZZERS}>:-fno-sanitize=fuzzer-no-link>)
   endif()
   target_link_libraries(${name} PRIVATE ${ARG_LIBS} GTest::gtest GTest::gtest_main Threads::Threads)
   gtest_discover_tests(${name} DISCOVERY_MODE PRE_TEST PROPERTIES TIMEOUT ${ARG_TIMEOUT})

@@ -47,7 +47,7 @@ reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads
           simulation/simulation_test.cc simulation/situations_test.cc replay/space_time_test.cc replay/time_travel_test.cc
           replay/trace_difference_test.cc replay/other_worlds_test.cc LIBS reel_simulation_commands)
 reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)
-reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc LIBS reel_messages)
+reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc BRUTE_FORCE LIBS reel_messages)
 reel_test(simulated_ports_test conformance/disk_conformance_test.cc conformance/port_contract.cc
                                conformance/simulated_ports_test.cc LIBS reel_sim reel_wire)
 # For users' own tests.

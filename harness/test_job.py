@@ -19,9 +19,10 @@ ROOT = Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build"
 
 BUDGET_S = 25 * 60
-AIM_CI_S = 60 * 60  # where the machine is not slow
 BUDGET_CI_S = 84 * 60
 RESERVE_S = 15  # for the summary and for processes to die
+HUNT_MIN_S, HUNT_MAX_S = 8 * 60, 15 * 60  # of planted bugs
+AFTER_HUNT_S = 10 * 60
 LAST_WORDS = 25  # lines of a failed stage that the summary says again
 
 FAULT_CLASSES = ("net", "disk", "clock", "node", "client", "admin", "load")
@@ -189,22 +190,25 @@ def deeper(run):
                                             "--minutes", "1", "--setting", "harsh", "--faults", theme],
               400, ["build release"])
     build_stage(run, "asan", [], 2400)
+    # The same is found in a sixth less time. Run a failing test by hand for the whole stack of an allocation.
+    os.environ.setdefault("ASAN_OPTIONS", "malloc_context_size=3")
     # Left out are simulations, of which the next stage has more, and programs that start real nodes by the dozen, which want
     # three cores' worth of work each under sanitizers; one installs a package, which nobody links with sanitizers inside.
     ctest(run, "tests under sanitizers", BUILD / "asan", 1800, ["build asan"],
           exclude=r"^(backup|bad_days|durability|torture|bench|client_library|golden_traces)$|^CrashEnumeration\.WithSplitSectors$"
                   r"|^(Noticed|Shrink|Situations|Simulation|Refinement)[./]")
     sanitized = program("asan", "reel-sim")
-    run.campaign("seeds under sanitizers", [sanitized, *new_seeds, "3"], 200, ["build asan"])
     # Another compiler, hardly any optimisation, and every allocation elsewhere.
     run.campaign("identity", ["harness/checks/identity.py", f"{program('release', 'reel')}=30", f"{sanitized}=30"], 120,
                  ["build release", "build asan"])
+    # After both builds: they leave in the compiler's cache all that it needs but the node. It ends when its share is hunted; a
+    # slow machine hunts what it has time for beside the campaigns that follow.
+    seconds = max(HUNT_MIN_S, min(HUNT_MAX_S, run.left() - AFTER_HUNT_S))
+    run.campaign("planted bugs", ["fuzz/planted/run", "--no-assertions", "--share", f"{number % 8}/8",
+                                  "--minutes", f"{seconds / 60:.1f}"], seconds)
     run.campaign("tidy", ["harness/checks/tidy.py", BUILD / "release", "180"], 200, ["build release"])
     run.campaign("fuzzing", ["fuzz/run_fuzzers", "10"], 120, ["build asan"])
-    # After both builds: they leave in the compiler's cache all that it needs but the node.
-    minutes = max(12, min(15, (AIM_CI_S - run.elapsed()) / 60 - 1))
-    run.campaign("planted bugs", ["fuzz/planted/run", "--no-assertions", "--share", f"{number % 8}/8",
-                                  "--minutes", f"{minutes:.1f}"], int(60 * minutes))
+    run.campaign("seeds under sanitizers", [sanitized, *new_seeds, "3"], 200, ["build asan"])
 
 
 def main():

@@ -9,7 +9,7 @@ add_library(reel_checkers STATIC dependencies.cc dependency_graph.cc frontier.cc
                                  order_search.cc sequential.cc transactions.cc witness.cc)
 target_link_libraries(reel_checkers PUBLIC reel_ports)
 reel_test(checkers_test idle_test.cc key_value_test.cc linearizability_test.cc order_search_test.cc transactions_test.cc
-          witness_test.cc LIBS reel_checkers)
+          witness_test.cc BRUTE_FORCE LIBS reel_checkers)
 reel_test(oracles_test bank_oracle_test.cc consensus_oracle_test.cc feed_oracle_test.cc lock_oracle_test.cc
           log_oracle_test.cc overload_oracle_test.cc raft_specification_test.cc reader_group_oracle_test.cc retry_oracle_test.cc
           state_machine_oracle_test.cc LIBS reel_model)

@@ -1,4 +1,4 @@
-// Huge pages for a program that reads gigabytes at random: with small ones, finding the page costs as much as reading it.
+// Huge pages for a program that reads gigabytes at random: with small ones, it waits long to find the page.
 #pragma once
 
 #include <cstdint>
