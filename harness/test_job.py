@@ -23,7 +23,8 @@ BUDGET_CI_S = 84 * 60
 RESERVE_S = 15  # for the summary and for processes to die
 HUNT_MIN_S, HUNT_MAX_S = 8 * 60, 15 * 60  # of planted bugs
 AFTER_HUNT_S = 10 * 60
-LAST_WORDS = 25  # lines of a failed stage that the summary says again
+LAST_WORDS = 25  # lines of a failed test or stage that the summary says again
+LAST_SPEAKERS = 8  # for so many of them
 
 FAULT_CLASSES = ("net", "disk", "clock", "node", "client", "admin", "load")
 SCRIPTS = ("harness/install", "harness/build", "harness/run", "harness/test", "harness/tune", "harness/checks/format",
@@ -38,7 +39,7 @@ class Run:
         self.failed = []
         self.left_out = []
         self.stages = {}
-        self.words = {}  # the last ones of each stage that failed
+        self.words = {}  # the last ones of each test or stage that failed
 
     def elapsed(self):
         return time.monotonic() - self.started
@@ -48,6 +49,11 @@ class Run:
 
     def say(self, text):
         print(text, flush=True)
+
+    def remember(self, name, output):
+        """What something said that failed, for the summary."""
+        if len(self.words) < LAST_SPEAKERS:
+            self.words[name] = output.strip().splitlines()[-LAST_WORDS:]
 
     def stage(self, name, command, limit_s, needs=(), count=None):
         """Runs one stage and counts it, or what count() says it consists of. True if all of it passed."""
@@ -67,8 +73,8 @@ class Run:
             self.say(shown.strip())
         self.passed += passed
         self.failed += failed
-        if failed:
-            self.words[name] = shown.strip().splitlines()[-LAST_WORDS:]
+        if any(each not in self.words for each in failed):
+            self.remember(name, shown)
         self.stages[name] = status == 0 and not failed
         return self.stages[name]
 
@@ -129,6 +135,8 @@ def ctest(run, name, build, limit_s, needs, exclude=None):
         by_status = {}
         for case in xml.parse(report).getroot().findall("testcase"):
             by_status.setdefault(case.get("status"), []).append(case.get("name"))
+            if case.get("status") == "fail":
+                run.remember(case.get("name"), case.findtext("system-out", ""))
         passed = len(by_status.pop("run", []))
         bad = by_status.pop("fail", [])
         skipped = [each for names in by_status.values() for each in names]
@@ -190,7 +198,7 @@ def deeper(run):
                                             "--minutes", "1", "--setting", "harsh", "--faults", theme],
               400, ["build release"])
     build_stage(run, "asan", [], 2400)
-    # The same is found in a sixth less time. Run a failing test by hand for the whole stack of an allocation.
+    # The same is found, and no stack is walked for each allocation. Run a failing test by hand for the whole stack of an allocation.
     os.environ.setdefault("ASAN_OPTIONS", "malloc_context_size=3")
     # Left out are simulations, of which the next stage has more, and programs that start real nodes by the dozen, which want
     # three cores' worth of work each under sanitizers; one installs a package, which nobody links with sanitizers inside.
