@@ -21,22 +21,23 @@ def run(*command, **settings):
     return subprocess.run([str(part) for part in command], capture_output=True, text=True, errors="replace", **settings)
 
 
-def wanted_files():
+def read_tree():
+    """{path: bytes} of what a build needs. Read once: what is edited during a hunt is not hunted."""
     listed = run("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", cwd=ROOT).stdout
-    return {name for name in listed.split("\0") if name.endswith(COPIED) and (ROOT / name).is_file()}
+    return {name: (ROOT / name).read_bytes() for name in listed.split("\0") if name.endswith(COPIED) and (ROOT / name).is_file()}
 
 
 class Copy:
-    def __init__(self, number, sources):
-        """sources: those that will get a bug. The tree is read once: what is edited during a hunt is not hunted."""
+    def __init__(self, number, contents, sources):
+        """contents: as read_tree() gives them. sources: those that will get a bug."""
         self.tree = WORK / str(number)
         self.scratch = self.tree / "build"  # hunters run there, and leave their files
         self.scratch.mkdir(parents=True, exist_ok=True)
-        self.contents = {name: (ROOT / name).read_bytes() for name in wanted_files()}
+        self.contents = contents
         self.configured = set()
         self.restore()
         self.apart = self.scratch / "apart.cmake"
-        # By itself a source takes a quarter of the time that it takes with seven others. But then none of its library is in the
+        # By itself a source compiles sooner than with seven others. But then none of its library is in the
         # cache; which pays in node/, where most bugs are, and the assertions.
         self.apart.write_text("".join(self.set_apart(source) for source in sorted(sources) if source.startswith("node/")))
 
