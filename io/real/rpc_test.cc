@@ -609,7 +609,6 @@ TEST_F(Rpc, MoreClientsThanAllowedAreToldSo) {
   // Each connection takes memory and a descriptor: the next client must be refused, with a word, and peers must not.
   RpcServerOptions options = server_options(NodeId(1));
   options.connections_max = 1;
-  options.login_deadline = io::milliseconds(50);
   serve(options);
   {
     auto first = raw_session("writer");
@@ -764,17 +763,17 @@ TEST_F(Rpc, OneLinePerOutage) {
   options.notice_after = io::milliseconds(300);
   RpcNetwork peers(transport, dialer, options);
   peers.attach(&sender);
+  const kj::TimePoint begun = transport.timer().now();
   peers.set_peer(NodeId(1), old);
-  (void)loop.run_until([] { return false; }, io::milliseconds(100));
-  EXPECT_TRUE(notices.empty()) << notices.front();
   ASSERT_TRUE(until([&] { return !notices.empty(); }));
+  EXPECT_GE((transport.timer().now() - begun) / kj::NANOSECONDS, options.notice_after.ns);
   (void)loop.run_until([] { return false; }, io::milliseconds(100));
   ASSERT_EQ(notices.size(), 1u);
   EXPECT_NE(notices[0].find(old), std::string::npos);
   // The next outage is another one.
   serve(server_options(NodeId(1)), port_);
   ASSERT_TRUE(until([&] { return sender.ups.size() == 1; }));
-  (void)loop.run_until([] { return false; }, io::milliseconds(320));
+  transport.timer().afterDelay(options.notice_after.ns * kj::NANOSECONDS).wait(loop.wait_scope());
   stop_serving();
   ASSERT_TRUE(until([&] { return notices.size() == 2; }));
 }
@@ -819,19 +818,16 @@ TEST_F(Rpc, APeerIsReachedThoughItsNameTakesLongerThanAnAttempt) {
 TEST_F(Rpc, StrangePeersAreRefused) {
   // A node of another cluster, with another's id, or without the token must not get a word into consensus.
   serve(server_options(NodeId(1)));
-  network(NodeId(2), "writer").set_peer(NodeId(1), address());
+  const auto expect_refusal = [&](RpcNetwork& peers, NodeId peer, const char* why) {
+    peers.set_peer(peer, address());
+    EXPECT_TRUE(until([&] { return peers.last_error(peer).contains(why); }))
+        << why << ": " << peers.last_error(peer);
+  };
+  expect_refusal(network(NodeId(2), "writer"), NodeId(1), "token");
+  expect_refusal(network(NodeId(2), "peers", io::ClusterId(78)), NodeId(1), "another cluster");
+  expect_refusal(network(NodeId(1)), NodeId(3), "same id");
+  expect_refusal(network(NodeId(2)), NodeId(3), "another node");
   settle();
-  EXPECT_NE(network_->last_error(NodeId(1)).find("token"), std::string::npos)
-      << network_->last_error(NodeId(1));
-  network(NodeId(2), "peers", io::ClusterId(78)).set_peer(NodeId(1), address());
-  settle();
-  EXPECT_NE(network_->last_error(NodeId(1)).find("another cluster"), std::string::npos);
-  network(NodeId(1)).set_peer(NodeId(3), address());
-  settle();
-  EXPECT_NE(network_->last_error(NodeId(3)).find("same id"), std::string::npos);
-  network(NodeId(2)).set_peer(NodeId(3), address());
-  settle();
-  EXPECT_NE(network_->last_error(NodeId(3)).find("another node"), std::string::npos);
   EXPECT_TRUE(sender.ups.empty());
 }
 
@@ -1034,7 +1030,10 @@ TEST_F(Hostile, AClientThatReadsNothingLosesItsConnection) {
   RpcServerOptions options = server_options(NodeId(1));
   options.calls_max = options.held_max = 1u << 20;
   serve(options);
-  auto deaf = kj::heap<Deafened>(stranger());
+  // No socket: one that takes nothing is ended by the kernel after kSilenceMax, on a slow machine before the bound is reached.
+  auto pipe = kj::newTwoWayPipe();
+  server->accept(kj::mv(pipe.ends[0]));
+  auto deaf = kj::heap<Deafened>(kj::mv(pipe.ends[1]));
   Deafened& stream = *deaf;
   raw = kj::heap<RpcConnection>(transport, kj::mv(deaf));
   auto login = raw->bootstrap().castAs<schema::Reel>().loginRequest();
@@ -1079,9 +1078,18 @@ TEST_F(Hostile, AClientThatLetsGoOfNothingLosesItsConnection) {
 }
 
 TEST_F(Hostile, SilentStrangersAreHungUpOn) {
-  // Connections that never log in must not use up the room of those who would.
+  // Connections that never log in would keep their descriptors for ever.
   RpcServerOptions options = server_options(NodeId(1));
   options.login_deadline = io::milliseconds(30);
+  serve(options);
+  EXPECT_TRUE(hangs_up_on({}));
+  EXPECT_EQ(transport.counters().logins_late, 1u);
+  EXPECT_EQ(server->connections(), 0u);
+}
+
+TEST_F(Hostile, SilentStrangersMakeRoom) {
+  // Connections that never log in must not use up the room of those who would.
+  RpcServerOptions options = server_options(NodeId(1));
   options.strangers_max = 2;
   serve(options);
   auto first = stranger();
@@ -1108,6 +1116,7 @@ TEST_F(Rpc, AServerMayDieWithCallsAndConnectionsOpen) {
   ASSERT_TRUE(until([&] { return host.calls.size() == 4 && sender.ups.size() == 1; }));
   peers.send(NodeId(1), wire::parcel(wire::sample_batch(1)));
   stop_serving();
+  ASSERT_TRUE(until([&] { return client.failed.size() >= 4; }));
   settle();
   EXPECT_EQ(client.failed.size(), 4u);
   EXPECT_TRUE(host.cancelled.empty());
