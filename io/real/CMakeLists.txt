@@ -23,7 +23,8 @@ add_library(reel_real_disk STATIC clock.cc disk.cc disk_floor.cc disk_threads.cc
 target_link_libraries(reel_real_disk PUBLIC reel_event_loop PRIVATE PkgConfig::URING)
 reel_test(disk_test crash_image_test.cc disk_test.cc event_loop_test.cc power_loss_test.cc recording_test.cc LIBS reel_real_disk)
 
-reel_test(rpc_test rpc_stream_test.cc rpc_test.cc rpc_versions_test.cc transport_test.cc LIBS reel_rpc reel_real_disk)
+reel_test(rpc_test rpc_hostile_test.cc rpc_peers_test.cc rpc_stream_test.cc rpc_test.cc rpc_versions_test.cc transport_test.cc
+          LIBS reel_rpc reel_real_disk)
 add_executable(rpc_echo rpc_echo.cc)
 target_link_libraries(rpc_echo PRIVATE reel_allocator reel_rpc reel_real_disk)
 add_executable(capnp_echo capnp_echo.cc)
