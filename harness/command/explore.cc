@@ -49,12 +49,14 @@ std::string line_of(const explorer::Progress& progress, double seconds) {
 explorer::Exploration ExploreCommand::search(double& seconds) const {
   const WallClock::time_point start = WallClock::now();
   double shown = 1;
+  bool large = false;  // it lasts long enough to be shown
   explorer::Limits limits;
   limits.bytes_max = memory << 30;
   limits.go_on = [&](const explorer::Progress& progress) {
     const double now = seconds_since(start);
     if (now - shown >= 1) {
-      if (shown == 1) prefer_huge_pages(limits.bytes_max);  // it is no small search
+      if (!large) prefer_huge_pages(limits.bytes_max);
+      large = true;
       shown = now;
       show(line_of(progress, now));
     }
@@ -62,7 +64,7 @@ explorer::Exploration ExploreCommand::search(double& seconds) const {
   };
   explorer::Exploration found = explorer::explore(bounds, limits);
   seconds = seconds_since(start);
-  if (shown > 1) show_done();
+  if (large) show_done();
   return found;
 }
 
