@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "io/ports/hex.h"
+
 namespace reel::node {
 namespace {
 
@@ -22,12 +24,7 @@ std::string in_time(io::Instant at, io::Instant now) {
   return number(static_cast<std::uint64_t>(std::max<std::int64_t>(0, (at - now).ns) / 1'000'000)) + " ms";
 }
 
-std::string hex(std::uint64_t value) {
-  constexpr const char* kDigits = "0123456789abcdef";
-  std::string text;
-  for (int shift = 28; shift >= 0; shift -= 4) text += kDigits[(value >> (shift + 32)) & 15];
-  return text;
-}
+std::string first_digits(std::uint64_t value) { return io::hex(value >> 32, 8); }
 
 // "5 7 8"
 std::string list_of(const std::vector<EntryId>& ids) {
@@ -229,16 +226,16 @@ void describe_progress(const raft::Core& core, std::string& out) {
 
 void describe_state(const log::LogState& state, std::size_t lines_max, std::string& out) {
   out += "  applied " + number(state.applied().value) + ", next transaction " +
-         number(state.next_id().value) + ", digest " + hex(state.digest()) + "\n";
+         number(state.next_id().value) + ", digest " + first_digits(state.digest()) + "\n";
   out += "  sessions " + number(state.sessions().size()) + "\n";
   for (const SessionId& id : state.sessions().newest(lines_max)) {
     const log::Session* session = state.sessions().find(id);
-    out += "    session " + hex(id.high) + "… up to #" + number(session->last().value) + "\n";
+    out += "    session " + first_digits(id.high) + "… up to #" + number(session->last().value) + "\n";
   }
   out += "  lock keys " + number(state.locks().size()) + ", all changes from " +
          number(state.locks().floor().value) + " on are known\n";
   for (const auto& [key, id] : state.locks().newest(lines_max)) {
-    out += "    key " + hex(key.high) + "… changed by " + number(id.value) + "\n";
+    out += "    key " + first_digits(key.high) + "… changed by " + number(id.value) + "\n";
   }
 }
 
@@ -246,8 +243,8 @@ void describe_locks_in_flight(const log::LockOverlay& locks, std::size_t lines_m
   if (locks.size() == 0) return;
   out += "  lock keys in flight " + number(locks.size()) + "\n";
   for (const auto& [key, change] : locks.newest(lines_max)) {
-    out += "    key " + hex(key.high) + "… to be changed by " + number(change.id.value) + " in entry " +
-           number(change.index.value) + "\n";
+    out += "    key " + first_digits(key.high) + "… to be changed by " + number(change.id.value) +
+           " in entry " + number(change.index.value) + "\n";
   }
 }
 
@@ -263,7 +260,7 @@ void describe_cluster(const cluster::ClusterState& state, std::size_t lines_max,
     for (std::size_t i = 0; i < std::min(readers.shares().size(), kSharesMax); ++i) {
       const cluster::ReaderGroup::Share& share = readers.shares()[i];
       const auto name_of = [](const MemberId& member) {
-        return member == MemberId() ? std::string("nobody") : hex(member.high) + "…";
+        return member == MemberId() ? std::string("nobody") : first_digits(member.high) + "…";
       };
       out += "    g" + number(i + 1) + " next " + number(share.next.value) + ", epoch " +
              number(share.epoch.value) + ", owner " + name_of(share.owner) +

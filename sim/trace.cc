@@ -7,6 +7,7 @@
 
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
+#include "io/ports/hex.h"
 
 namespace reel::sim {
 namespace {
@@ -273,17 +274,12 @@ void thin(Trace& trace) {
 }
 
 std::string describe(const TraceRecord& record) {
-  const auto hex = [](std::uint64_t value, int digits) {
-    std::string text;
-    for (int i = digits - 1; i >= 0; --i) text += "0123456789abcdef"[(value >> (4 * i)) & 15];
-    return text;
-  };
   std::string fraction = std::to_string(record.time.ns % 1'000'000'000);
   fraction.insert(0, 9 - std::min<std::size_t>(9, fraction.size()), '0');
   std::string text = std::to_string(record.time.ns / 1'000'000'000) + "." + fraction + " s ";
   text += record.machine == 0 ? "world" : "machine " + std::to_string(record.machine);
   text += " " + std::string(name_of(record.kind));
-  text += " content " + hex(record.content, 2) + " chain " + hex(record.chain, 4);
+  text += " content " + io::hex(record.content, 2) + " chain " + io::hex(record.chain, 4);
   return text;
 }
 

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "io/ports/bytes.h"
+#include "io/ports/hex.h"
 
 namespace reel::harness {
 namespace {
@@ -212,7 +213,7 @@ std::string to_json(const CampaignReport& report, const std::vector<std::string>
   json["median"] = {{"commits", median_of(report.commits_of)},
                     {"elections", median_of(report.elections_of)},
                     {"faults", median_of(report.faults_of)}};
-  json["chain"] = hex_of(report.chain());
+  json["chain"] = io::hex(report.chain());
   Json faults = Json::object();
   for (std::size_t kind = 0; kind < sim::kFaultKinds; ++kind) {
     const auto which = static_cast<sim::FaultKind>(kind);

@@ -4,6 +4,7 @@
 
 #include "harness/replay/inspection.h"
 #include "harness/replay/recording.h"
+#include "io/ports/hex.h"
 
 namespace reel::harness {
 namespace {
@@ -37,7 +38,7 @@ FailureRecord explain_difference(const SimulationOptions& options, std::uint64_t
   FailureRecord failure{
       FailureClass::determinism, "determinism", "repeated", "determinism | repeated", {}, {}};
   failure.text =
-      "the same seed was another run the second time: chain " + hex_of(one) + ", then " + hex_of(other);
+      "the same seed was another run the second time: chain " + io::hex(one) + ", then " + io::hex(other);
   const Recorded recorded = record(options);
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     Simulation again(options);

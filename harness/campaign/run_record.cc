@@ -6,6 +6,7 @@
 
 #include "harness/replay/trial.h"
 #include "harness/shallow_json.h"
+#include "io/ports/hex.h"
 
 namespace reel::harness {
 namespace {
@@ -124,12 +125,6 @@ FailureClass class_of_oracle(std::string_view oracle) {
   return FailureClass::safety;
 }
 
-std::string hex_of(std::uint64_t value) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(value));
-  return text;
-}
-
 RunRecord record_of(const RunReport& report) {
   RunRecord record;
   record.seed = report.seed;
@@ -163,7 +158,7 @@ std::string RunLineWriter::line(const RunRecord& record) {
   Json json;
   json["seed"] = record.seed;
   if (record.respin != 0) json["respin"] = record.respin;
-  json["chain"] = hex_of(record.chain);
+  json["chain"] = io::hex(record.chain);
   json["events"] = record.events;
   json["sim_ns"] = record.simulated_ns;
   json["commits"] = record.commits;

@@ -58,9 +58,6 @@ struct RunRecord {
 
 inline constexpr std::size_t kRunLineBytesMax = 1u << 20;
 
-// As chains are told: 16 digits.
-[[nodiscard]] std::string hex_of(std::uint64_t value);
-
 class RunLineWriter {
  public:
   RunLineWriter() = default;

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/session_text.h"
+#include "io/ports/hex.h"
 
 namespace reel::harness {
 namespace {
@@ -23,17 +24,6 @@ bool is_text(std::string_view data) {
   return nlohmann::ordered_json(data)
              .dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace)
              .find("\xEF\xBF\xBD") == std::string::npos;
-}
-
-std::string hex_digits_of(std::string_view data) {
-  constexpr const char* kDigits = "0123456789abcdef";
-  std::string digits(2 * data.size(), '0');
-  auto next = digits.begin();
-  for (const unsigned char byte : data) {
-    *next++ = kDigits[byte >> 4];
-    *next++ = kDigits[byte & 15];
-  }
-  return digits;
 }
 
 // At most so many bytes, and no part of a character if it is text.
@@ -61,7 +51,7 @@ nlohmann::ordered_json transaction_json(const log::Transaction& transaction,
   if (is_text(data)) {
     object["data"] = data;
   } else {
-    object["data_hex"] = hex_digits_of(data);
+    object["data_hex"] = io::hex(std::as_bytes(std::span(data)));
   }
   return object;
 }

@@ -23,6 +23,7 @@ struct TomlDefect {};
 #include <sstream>
 
 #include "io/ports/assert.h"
+#include "io/ports/hex.h"
 #include "node/log/record.h"
 
 namespace reel::harness {
@@ -378,17 +379,11 @@ std::vector<Token> parse_tokens(const std::string& content, const std::string& p
 }
 
 void make_token_file(const std::string& path) {
-  std::array<unsigned char, 32> random{};
+  std::array<std::byte, 32> random{};
   if (getrandom(random.data(), random.size(), 0) != static_cast<ssize_t>(random.size())) {
     refuse("the system gave no random bytes for a token");
   }
-  std::string token;
-  for (const unsigned char byte : random) {
-    constexpr const char* kHex = "0123456789abcdef";
-    token += kHex[byte >> 4];
-    token += kHex[byte & 15];
-  }
-  token += '\n';
+  const std::string token = io::hex(random) + '\n';
   const int file = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (file < 0)
     refuse("cannot make the token file '" + path + "' (" + std::strerror(errno) +

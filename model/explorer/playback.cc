@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "io/ports/checksum.h"
+#include "io/ports/hex.h"
 
 namespace reel::explorer {
 namespace {
@@ -15,13 +16,6 @@ constexpr std::array<const char*, kMoveKindMax + 1> kMoveNames{
 constexpr const char* kDeliver = "deliver";
 constexpr const char* kKeep = "deliver-and-keep";
 constexpr const char* kLose = "lose";
-
-std::string hex(std::uint64_t value) {
-  constexpr const char* kDigits = "0123456789abcdef";
-  std::string text;
-  for (int shift = 60; shift >= 0; shift -= 4) text += kDigits[value >> shift & 15];
-  return text;
-}
 
 // Words of a line, one after the other.
 class Words {
@@ -99,7 +93,7 @@ std::string to_text(const Act& act) {
     const char* const verb = act.kind == ActKind::deliver ? kDeliver
                              : act.kind == ActKind::lose  ? kLose
                                                           : kKeep;
-    return verb + node + " " + std::to_string(act.from.value) + " " + hex(act.digest);
+    return verb + node + " " + std::to_string(act.from.value) + " " + io::hex(act.digest);
   }
   std::string text = kMoveNames[static_cast<std::size_t>(act.move.kind)] + node;
   if (is_numbered(act.move.kind)) text += " " + std::to_string(act.move.number);

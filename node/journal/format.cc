@@ -4,6 +4,7 @@
 
 #include "io/ports/assert.h"
 #include "io/ports/endian.h"
+#include "io/ports/hex.h"
 #include "node/journal/sector.h"
 
 namespace reel::journal {
@@ -291,11 +292,7 @@ bool is_zero(std::span<const std::byte> bytes) {
   return bytes[0] == std::byte{0} && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0;
 }
 
-std::string file_name(std::uint64_t file_sequence) {
-  std::string name = "journal-";
-  for (int shift = 60; shift >= 0; shift -= 4) name += "0123456789abcdef"[(file_sequence >> shift) & 15];
-  return name;
-}
+std::string file_name(std::uint64_t file_sequence) { return "journal-" + io::hex(file_sequence); }
 
 std::uint64_t sequence_of(const std::string& name) {
   constexpr std::size_t kPrefix = 8;

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "io/ports/hex.h"
 #include "node/journal/format.h"
 
 namespace reel::journal {
@@ -19,17 +20,11 @@ using Sector = std::array<std::byte, kSectorBytes>;
 
 // Offset and 16 bytes per line; lines of zeros are left out.
 inline std::string dump(std::span<const std::byte> bytes) {
-  const char* digits = "0123456789abcdef";
   std::string text;
   for (std::size_t at = 0; at < bytes.size(); at += 16) {
     if (is_zero(bytes.subspan(at, 16))) continue;
-    for (int shift = 12; shift >= 0; shift -= 4) text += digits[at >> shift & 15];
-    for (std::size_t i = at; i < at + 16; ++i) {
-      const auto value = std::to_integer<unsigned>(bytes[i]);
-      text += ' ';
-      text += digits[value >> 4];
-      text += digits[value & 15];
-    }
+    text += io::hex(at, 4);
+    for (std::size_t i = at; i < at + 16; ++i) text += ' ' + io::hex(bytes.subspan(i, 1));
     text += '\n';
   }
   return text;

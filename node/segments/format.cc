@@ -4,6 +4,7 @@
 
 #include "io/ports/assert.h"
 #include "io/ports/endian.h"
+#include "io/ports/hex.h"
 #include "node/journal/sector.h"
 
 namespace reel::segments {
@@ -31,13 +32,6 @@ struct Prefix {
 constexpr Prefix kPrefixes[] = {{"segment-", FileKind::segment}, {"snapshot-", FileKind::snapshot}};
 constexpr std::size_t kGroupDigits = 8;
 constexpr std::size_t kIndexDigits = 16;
-
-template <class Number>
-std::string hex(Number value, std::size_t digits) {
-  std::string text(digits, '0');
-  for (std::size_t i = digits; i-- > 0; value >>= 4) text[i] = "0123456789abcdef"[value & 15];
-  return text;
-}
 
 template <class Number>
 bool from_hex(std::string_view text, Number& value) {
@@ -121,8 +115,8 @@ constexpr const char* kSuccessor = ".new";
 
 std::string text_of(const FileName& name) {
   const Prefix& prefix = kPrefixes[name.kind == FileKind::segment ? 0 : 1];
-  return std::string(prefix.text) + hex(name.group.value, kGroupDigits) + "-" +
-         hex(name.index.value, kIndexDigits);
+  return std::string(prefix.text) + io::hex(name.group.value, kGroupDigits) + "-" +
+         io::hex(name.index.value, kIndexDigits);
 }
 
 std::optional<FileName> name_from(std::string_view text) {
