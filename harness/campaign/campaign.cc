@@ -11,6 +11,7 @@
 #include <tuple>
 
 #include "harness/campaign/workers.h"
+#include "io/ports/checksum.h"
 
 namespace reel::harness {
 namespace {
@@ -93,7 +94,7 @@ class Campaign {
     begun_ = content->runs;
     novelty_ = std::move(content->novelty);
     report_ = std::move(content->report);
-    resumed_failures_ = report_.failures;
+    report_.resumed = {report_.seeds, report_.failures, report_.events};
     return {};
   }
 
@@ -107,7 +108,7 @@ class Campaign {
     }
     if (interrupted != 0) return std::nullopt;
     if (options_.minutes > 0 && seconds_so_far() > options_.minutes * 60) return std::nullopt;
-    if (options_.failures_max != 0 && report_.failures - resumed_failures_ >= options_.failures_max)
+    if (options_.failures_max != 0 && report_.failures - report_.resumed.failures >= options_.failures_max)
       return std::nullopt;
     if (options_.strategy == Strategy::novelty) {
       // As many runs as the range has seeds, whatever they are of.
@@ -172,7 +173,6 @@ class Campaign {
   Clock::time_point start_;
   std::optional<CampaignFile> file_;
   std::string broken_;  // why the file cannot be written any more
-  std::uint64_t resumed_failures_ = 0;
   NoveltySearch novelty_;
   std::uint64_t begun_ = 0;  // runs of a search for novelty
   std::deque<Job> recordings_;
@@ -196,7 +196,9 @@ void name_missing_shards(const std::vector<SeedRange>& ranges, std::vector<std::
 
 Job job_for(std::uint64_t seed, std::uint64_t respin) {
   constexpr std::uint64_t kRepeatOneIn = 20;
-  return {seed, respin, (respin != 0 ? respin : seed) % kRepeatOneIn == 0};
+  // Not always the same one of the twenty: a shard takes every Nth seed, and would have all of them or none.
+  const std::uint64_t place = io::keyed_hash(respin, {(seed - 1) / kRepeatOneIn}) % kRepeatOneIn;
+  return {seed, respin, seed % kRepeatOneIn == place};
 }
 
 void interrupt_campaign() { ++interrupted; }

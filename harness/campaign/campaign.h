@@ -36,7 +36,7 @@ struct CampaignOptions {
 [[nodiscard]] std::expected<CampaignReport, std::string> run_campaign(
     const CampaignOptions& options, const std::function<void(const CampaignReport&)>& progress);
 
-// How a campaign runs this seed: one in twenty twice.
+// How a campaign runs this seed: of 1 to 20 one twice, of 21 to 40 one, and so on; for each respin another one.
 [[nodiscard]] Job job_for(std::uint64_t seed, std::uint64_t respin);
 
 // Several campaigns of the same options as one. The error is a sentence.

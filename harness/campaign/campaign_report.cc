@@ -114,6 +114,14 @@ void CampaignReport::add_failure(const RunRecord& record, const FailureRecord& f
   kind.events = record.events;
 }
 
+double CampaignReport::per_second(std::uint64_t count) const {
+  return static_cast<double>(count) / std::max(wall_seconds.value_or(0), 1e-3);
+}
+
+double CampaignReport::seeds_per_second() const { return per_second(seeds - resumed.seeds); }
+
+double CampaignReport::events_per_second() const { return per_second(events - resumed.events); }
+
 std::uint64_t CampaignReport::undecided() const {
   const auto found = marks.find(kUndecidedMark);
   return found == marks.end() ? 0 : found->second;
@@ -205,6 +213,7 @@ std::string to_json(const CampaignReport& report, const std::vector<std::string>
   json["events"] = report.events;
   json["sim_seconds"] = report.simulated_seconds();
   json["wall_seconds"] = report.wall_seconds ? Json(*report.wall_seconds) : Json();
+  json["resumed"] = {{"seeds", report.resumed.seeds}, {"events", report.resumed.events}};
   json["commits"] = report.commits;
   json["elections"] = report.elections;
   json["repeated"] = report.repeated;

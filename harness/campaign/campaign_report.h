@@ -37,6 +37,9 @@ class CampaignReport {
   std::uint64_t events = 0;
   std::int64_t simulated_ns = 0;
   std::optional<double> wall_seconds;  // of the campaign that ran last; merged ones have none
+  struct Resumed {
+    std::uint64_t seeds = 0, failures = 0, events = 0;
+  } resumed;  // of all those, what its file had when `wall_seconds` began
   std::uint64_t commits = 0;
   std::uint64_t elections = 0;
   sim::FaultCounters faults;
@@ -52,6 +55,9 @@ class CampaignReport {
   std::vector<std::string> gaps;
 
   double simulated_seconds() const { return static_cast<double>(simulated_ns) / 1e9; }
+  // During `wall_seconds`.
+  [[nodiscard]] double seeds_per_second() const;
+  [[nodiscard]] double events_per_second() const;
   bool has(std::uint64_t seed) const { return runs_.contains({seed, 0}); }
   [[nodiscard]] std::uint64_t undecided() const;  // runs with kUndecidedMark
   // A hash over all runs' chains, in order of seed; of a single run its own.
@@ -59,6 +65,7 @@ class CampaignReport {
 
  private:
   void add_failure(const RunRecord& record, const FailureRecord& failure);
+  double per_second(std::uint64_t count) const;
 
   struct Run {
     std::uint64_t chain = 0;

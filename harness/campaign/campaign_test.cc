@@ -183,13 +183,27 @@ TEST(Campaign, OneRunInTwentyIsRepeated) {
   EXPECT_EQ(unlike.failing.size(), 1u);
 }
 
+// Some machines would never notice that their runs differ, and others do all their work twice.
+TEST(Campaign, EveryShardAndEveryRespinHasItsShareOfRepeatedRuns) {
+  for (const std::uint64_t shards : {2u, 4u, 5u, 20u}) {
+    for (std::uint64_t shard = 1; shard <= shards; ++shard) {
+      for (const std::uint64_t respin : {0u, 1u, 2u}) {
+        int repeated = 0;
+        for (std::uint64_t i = 0; i < 4000; ++i)
+          repeated += job_for(shard + i * shards, respin).twice ? 1 : 0;
+        EXPECT_NEAR(repeated, 200, 60) << shard << "/" << shards << ", respin " << respin;
+      }
+    }
+  }
+}
+
 // What only the second run of a seed finds, or what no checker could decide, would count as passed like all else.
 TEST(Campaign, NoVerdictIsSwallowed) {
-  int twentieth = 0;
-  const CampaignReport report = run(campaign_of(20, [&twentieth](const SimulationOptions& one) {
+  int times = 0;
+  const CampaignReport report = run(campaign_of(20, [&times](const SimulationOptions& one) {
     RunReport played = pretend(one);
     if (one.seed <= 3) played.marks[std::string(kUndecidedMark)] = 1;
-    return one.seed == 20 && ++twentieth == 2 ? failing(played, "log-order", "late") : played;
+    return job_for(one.seed, 0).twice && ++times == 2 ? failing(played, "log-order", "late") : played;
   }));
   EXPECT_EQ(report.failures, 1u);
   EXPECT_NE(to_json(report, {}).find("\"undecided\":3"), std::string::npos);
@@ -253,6 +267,20 @@ TEST_F(CampaignFiles, GoOnWhereTheyWereLeft) {
     ASSERT_TRUE(again.has_value()) << again.error();
     expect_alike(whole, again->report);
   }
+}
+
+// The work of a night would be divided by the seconds since the morning.
+TEST_F(CampaignFiles, RatesAreOfWhatRanSinceTheyWereResumed) {
+  CampaignOptions options = campaign_of(4, break_rules, 0);
+  options.file = file("a");
+  options.failures_max = 1;
+  ASSERT_EQ(run(options).seeds, 3u);
+  options.resume = true;
+  CampaignReport resumed = run(options);
+  ASSERT_EQ(resumed.seeds, 4u);
+  resumed.wall_seconds = 2;
+  EXPECT_EQ(resumed.seeds_per_second(), 0.5);
+  EXPECT_EQ(resumed.events_per_second(), (1000 - 4) / 2.0);
 }
 
 // A search that goes on could have forgotten what it had learned, or run again what it had run.

@@ -346,10 +346,8 @@ Exit SimBench::run() const {
   const SeedMemory memory = measure_seed_memory(options.simulation, options.seeds.first, kMemoryRuns);
   const double cpu_before = own_cpu_seconds();
   const auto found = run_campaign(options, [](const CampaignReport& so_far) {
-    show(fmt::format(
-        "sim: {} seeds, {:.0f}/min, {:.2f} M events/s", so_far.seeds,
-        static_cast<double>(so_far.seeds) * 60 / std::max(so_far.wall_seconds.value_or(0), 1e-3),
-        static_cast<double>(so_far.events) / 1e6 / std::max(so_far.wall_seconds.value_or(0), 1e-3)));
+    show(fmt::format("sim: {} seeds, {:.0f}/min, {:.2f} M events/s", so_far.seeds,
+                     so_far.seeds_per_second() * 60, so_far.events_per_second() / 1e6));
   });
   const double cpu = std::max(own_cpu_seconds() - cpu_before, 1e-9);
   show_done();

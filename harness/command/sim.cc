@@ -81,10 +81,8 @@ class Display {
     }
     if (!is_time) return;
     shown_at_ = now;
-    const double seconds = std::max(now, 1e-3);
     std::string line = fmt::format("{} seeds, {:.1f}/s, {:.2f} M events/s, {} faults fired, {} situations",
-                                   report.seeds, static_cast<double>(report.seeds) / seconds,
-                                   static_cast<double>(report.events) / 1e6 / seconds,
+                                   report.seeds, report.seeds_per_second(), report.events_per_second() / 1e6,
                                    report.faults.fired_total(), report.situations.size());
     if (report.failures > 0)
       line += fmt::format(", {} failures of {} kinds", report.failures, report.failing.size());
@@ -97,7 +95,9 @@ class Display {
 };
 
 void print_report(const CampaignReport& report, const std::vector<std::string>& missing) {
-  const std::string wall = report.wall_seconds ? fmt::format(" in {:.1f} s", *report.wall_seconds) : "";
+  std::string wall = report.wall_seconds ? fmt::format(" in {:.1f} s", *report.wall_seconds) : "";
+  if (report.resumed.seeds > 0)
+    wall = fmt::format(" (the last {} seeds{})", report.seeds - report.resumed.seeds, wall);
   fmt::print(
       "{}{} seeds, {} failures, {} events, {:.1f} simulated seconds{}, {} commits, {} elections, {} "
       "situations; "
