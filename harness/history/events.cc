@@ -22,25 +22,44 @@ bool is_alphanumeric(char c) {
   return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-// What ends with the process, and what begins with the type; nothing if the line is no event.
+std::string_view last_word(std::string_view text) {
+  text = text.substr(0, text.find_last_not_of(" \t") + 1);
+  return text.substr(text.find_last_of(" \t") + 1);
+}
+
+bool is_digits(std::string_view word) {
+  return !word.empty() && word.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+// The process, and what begins with the type; nothing if the line is no event.
 std::optional<std::pair<std::string_view, std::string_view>> divide_log_line(std::string_view line) {
   constexpr std::size_t kNowhere = std::string_view::npos;
-  // The lines of a stack trace have tabs, too.
-  const std::size_t tab = line.find('\t');
-  if (tab != kNowhere && line.substr(tab + 1).starts_with(':'))
-    return {{line.substr(0, tab), line.substr(tab + 1)}};
+  // Stack traces have tabs, too, and in jepsen.log so has the time in front of each line.
+  if (const std::size_t tab = line.find("\t:"); tab != kNowhere) {
+    const std::string_view process = last_word(line.substr(0, tab));
+    const std::string_view behind = line.substr(tab + 1);
+    if (is_digits(process) || type_of(behind.substr(1, behind.find_first_of(" \t") - 1)))
+      return {{process, behind}};
+  }
   // Spaces are everywhere: here it takes a number, a type and a keyword.
   for (std::size_t at = line.find(" :"); at != kNowhere; at = line.find(" :", at + 1)) {
     const std::size_t type_end = line.find(' ', at + 1);
     if (type_end == kNowhere || !type_of(line.substr(at + 2, type_end - at - 2))) continue;
     const std::size_t f = line.find_first_not_of(' ', type_end);
-    const std::string_view before = line.substr(0, line.find_last_not_of(' ', at) + 1);
-    const std::string_view process = before.substr(before.find_last_of(' ') + 1);
-    if (f != kNowhere && line[f] == ':' && !process.empty() &&
-        process.find_first_not_of("0123456789") == kNowhere)
-      return {{before, line.substr(at + 1)}};
+    const std::string_view process = last_word(line.substr(0, at));
+    if (f != kNowhere && line[f] == ':' && is_digits(process)) return {{process, line.substr(at + 1)}};
   }
   return std::nullopt;
+}
+
+// `[{"`, with any blanks.
+bool begins_an_array_of_json(std::string_view text) {
+  std::size_t at = 0;
+  for (const char wanted : {'[', '{', '"'}) {
+    at = text.find_first_not_of(" \t\r\n", at);
+    if (at == std::string_view::npos || text[at++] != wanted) return false;
+  }
+  return true;
 }
 
 class EventReader {
@@ -49,6 +68,9 @@ class EventReader {
 
   std::expected<EventCount, Malformed> read(HistoryFormat format) {
     const bool good = format == HistoryFormat::edn ? read_edn() : read_lines(format);
+    if (!good && count_.events == 0 && begins_an_array_of_json(text_))
+      malformed_.reason =
+          "JSON must have an event a line, and no array around them: `jq -c '.[]'` makes it so";
     if (!good) return std::unexpected(std::move(malformed_));
     return count_;
   }
@@ -125,11 +147,10 @@ bool EventReader::read_log_line(std::string_view line, std::uint64_t number) {
   }
   Event event;
   event.line = number;
-  const auto [before, behind] = *divided;
-  const std::string_view process = before.substr(before.find_last_of(' ') + 1);
+  const auto [process, behind] = *divided;
   FormReader name(process, Notation::edn, number);
   const std::optional<Form> who = name.read(forms_);
-  std::string problem = "the word before the first tab is no process";
+  std::string problem = "the word before the type is no process";
   if (!who || !name.at_end()) return fail(number, std::move(problem));
   problem.clear();
   const bool client = take_process(*who, behind.starts_with(":info"), event, problem);

@@ -97,6 +97,24 @@ TEST(Events, JepsenLog) {
   EXPECT_EQ(result.skipped, 4u);
 }
 
+TEST(Events, JepsenLogAsItsFileHasIt) {
+  // With tabs behind the time and the level, no line would be an event.
+  const Result result = read(
+      "2025-03-01 10:00:00,100{GMT}\tINFO\t[jepsen node n1] some.db: status: \t:up\n"
+      "2025-03-01 10:00:01,300{GMT}\tINFO\t[jepsen worker 1] jepsen.util: 1\t:invoke\t:write\t2\n"
+      "2025-03-01 10:00:01,400{GMT}\tINFO\t[jepsen worker nemesis] jepsen.util: "
+      ":nemesis\t:info\t:start\tnil\n"
+      "1   \t:ok\t:write\t2\n",
+      HistoryFormat::jepsen_log);
+  EXPECT_EQ(result.problem, "");
+  EXPECT_EQ(result.events, (std::vector<std::string>{"2 1 invoke write 2", "4 1 ok write 2"}));
+}
+
+TEST(Events, AnArrayOfJsonIsToldWhatItIs) {
+  // It begins as EDN does, and would be refused for a colon.
+  EXPECT_TRUE(read("[\n {\"process\": 0}]", HistoryFormat::edn).problem.contains("an event a line"));
+}
+
 TEST(Events, JepsenLogAsATerminalShowsIt) {
   // Events that have lost their tabs could be passed over, and the rest be judged as if it were all.
   const Result result = read(
@@ -166,8 +184,7 @@ TEST(Events, RefusalsNameTheLineAndTheReason) {
       {HistoryFormat::jepsen_log, "x\nINFO - 0\t:perhaps\t:read\tnil",
        "2: 'perhaps' is none of invoke, ok, fail and info"},
       {HistoryFormat::jepsen_log, "INFO - 0\t:ok\t7\tnil", "1: a type and an f must follow the process"},
-      {HistoryFormat::jepsen_log, "INFO - [\t:ok\t:read\tnil",
-       "1: the word before the first tab is no process"},
+      {HistoryFormat::jepsen_log, "INFO - [\t:ok\t:read\tnil", "1: the word before the type is no process"},
       {HistoryFormat::jepsen_log, "INFO - 0\t:ok\t:read\t[1", "1: a ']' is missing"},
   };
   for (const auto& [format, text, problem] : cases) EXPECT_EQ(read(text, format).problem, problem) << text;
