@@ -168,7 +168,8 @@ void Dependencies::look_at_list(std::uint32_t reader, std::size_t access, std::u
   if (seen.size() < own.size() || !std::equal(own.rbegin(), own.rend(), seen.rbegin()) ||
       shows_future(reader, access)) {
     report_internal(reader, access);
-    return meet_all(reader, key, seen);
+    (void)take_list(reader, key, seen);
+    return depend_on_last(reader, key, seen);
   }
   const std::span<const std::uint64_t> base = seen.first(seen.size() - own.size());
   if (local.read) {
@@ -195,10 +196,12 @@ void Dependencies::look_at_register(std::uint32_t reader, std::size_t access, st
   if (knows && std::equal(seen.begin(), seen.end(), expected.begin(), expected.end())) return;
   if (!local.own.empty() || shows_future(reader, access)) {
     report_internal(reader, access);
-    return meet_all(reader, key, seen);
+    return depend_on_last(reader, key, seen);
   }
   if (local.read) {
     report_internal(reader, access);  // and depends on whoever wrote either
+    if (!seen.empty() && !local.base.empty())
+      report_two_versions(reader, find(key, local.base[0]), find(key, seen[0]));
     wavering_.emplace(reader, key);
   } else {
     local.read = true;
@@ -232,6 +235,23 @@ void Dependencies::report_internal(std::uint32_t reader, std::size_t access) {
                      : ", which is not what it had read and written there before"));
 }
 
+// Of a register. No edge would tell, for nobody may know which came first; but there is a cycle in either order.
+void Dependencies::report_two_versions(std::uint32_t reader, std::uint32_t one, std::uint32_t other) {
+  for (const std::uint32_t write : {one, other}) {
+    if (write == kNone || !writes_[write].last || writer(write).fate == Fate::aborted)
+      return;  // that is worse
+  }
+  report(Anomaly::g_single, {reader, writes_[one].transaction, writes_[other].transaction},
+         name(reader) + " read key " + key_text(key_names_[writes_[one].key]) + " as " +
+             value_text(writes_[one].value) + " and as " + value_text(writes_[other].value) +
+             ": it is both before and behind whoever wrote the later one");
+}
+
+void Dependencies::report_duplicate(std::uint32_t reader, std::uint32_t key, std::uint64_t value) {
+  report(Anomaly::duplicate_elements, {reader},
+         name(reader) + " read " + value_text(value) + " twice in key " + key_text(key_names_[key]));
+}
+
 // A counted transaction saw this write. False: nothing can depend on it.
 bool Dependencies::meet(std::uint32_t reader, std::uint32_t key, std::uint64_t value, std::uint32_t write) {
   const auto what = [&] {
@@ -251,9 +271,16 @@ bool Dependencies::meet(std::uint32_t reader, std::uint32_t key, std::uint64_t v
   return true;
 }
 
-// Of a read that is wrong anyway: weak models allow that, but not what it may show.
-void Dependencies::meet_all(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> values) {
-  for (const std::uint64_t value : values) (void)meet(reader, key, value, find(key, value));
+// Of a read that contradicts its own transaction: weak models allow that, but not all that it may show of others.
+void Dependencies::depend_on_last(std::uint32_t reader, std::uint32_t key,
+                                  std::span<const std::uint64_t> seen) {
+  for (auto value = seen.rbegin(); value != seen.rend(); ++value) {
+    const std::uint32_t write = find(key, *value);
+    if (!meet(reader, key, *value, write) || writes_[write].transaction == reader) continue;
+    check_intermediate({reader, key, write});
+    graph_.add(writes_[write].transaction, reader, Dependency::wr, Level::plain, key, write, write);
+    return;
+  }
 }
 
 // False if the list contradicts the order.
@@ -263,7 +290,11 @@ bool Dependencies::take_list(std::uint32_t reader, std::uint32_t key, std::span<
   std::size_t agreed = 0;
   while (agreed < shared && order[agreed].value == list[agreed]) ++agreed;
   if (agreed < shared) {
-    meet_all(reader, key, list.subspan(agreed));
+    for (const std::uint64_t value : list.subspan(agreed)) (void)meet(reader, key, value, find(key, value));
+    std::vector<std::uint64_t> sorted(list.begin(), list.end());
+    std::ranges::sort(sorted);
+    if (const auto twice = std::ranges::adjacent_find(sorted); twice != sorted.end())
+      report_duplicate(reader, key, *twice);
     report(Anomaly::incompatible_order, {reader, keys_[key].ordered_by},
            name(reader) + " and " + name(keys_[key].ordered_by) + " read key " + key_text(key_names_[key]) +
                " differently from element " + text_of(agreed) + " on: " + value_text(list[agreed]) + " and " +
@@ -281,8 +312,7 @@ bool Dependencies::extend(std::uint32_t reader, std::uint32_t key, std::uint64_t
   const std::uint32_t write = find(key, value);
   const bool first = write != kNone ? writes_[write].position == kNone : garbage_.emplace(key, value).second;
   if (!first) {
-    report(Anomaly::duplicate_elements, {reader},
-           name(reader) + " read " + value_text(value) + " twice in key " + key_text(key_names_[key]));
+    report_duplicate(reader, key, value);
     return false;
   }
   // Between the appends of one transaction there is no dependency that would tell.
@@ -526,24 +556,29 @@ std::vector<Dependencies::Succession> Dependencies::order_versions(std::span<con
   const Level by_order_of_process =
       options_.versions == VersionOrder::unknown ? Level::process : Level::plain;
   const Level by_real_time = options_.versions == VersionOrder::linearizable ? Level::plain : Level::realtime;
-  std::map<std::uint64_t, const Touch*> by_process;  // its last touch that ended
-  std::vector<const Touch*> ends;
+  std::map<std::uint64_t, std::vector<Touch>> by_process;
   for (const Touch& touch : touches) {
-    if (is_end(history_[touch.transaction])) ends.push_back(&touch);
     if (touch.first != touch.last && options_.writes_follow_reads) {
       add({touch.first, touch.last, Level::plain, touch.transaction, touch.transaction});
     }
-    const Touch*& before = by_process[history_[touch.transaction].process];
-    if (before != nullptr && history_[before->transaction].returned < history_[touch.transaction].call) {
-      add({before->last, touch.first, by_order_of_process, before->transaction, touch.transaction});
-    }
-    if (is_end(history_[touch.transaction])) before = &touch;
+    by_process[history_[touch.transaction].process].push_back(touch);
+  }
+  for (const auto& [process, own] : by_process) follow_in_time(own, by_order_of_process, add);
+  follow_in_time(touches, by_real_time, add);
+  return all;
+}
+
+// Reduced: each follows those that ended before its call, and precede nobody who has ended since.
+void Dependencies::follow_in_time(std::span<const Touch> touches, Level level,
+                                  const std::function<void(const Succession&)>& add) const {
+  std::vector<const Touch*> ends;
+  for (const Touch& touch : touches) {
+    if (is_end(history_[touch.transaction])) ends.push_back(&touch);
   }
   std::sort(ends.begin(), ends.end(), [this](const Touch* a, const Touch* b) {
     return std::tie(history_[a->transaction].returned, a->transaction) <
            std::tie(history_[b->transaction].returned, b->transaction);
   });
-  // Real time, reduced: those that ended and precede nobody who has ended since.
   std::vector<const Touch*> open;
   auto end = ends.begin();
   for (const Touch& touch : touches) {
@@ -554,9 +589,8 @@ std::vector<Dependencies::Succession> Dependencies::order_versions(std::span<con
       open.push_back(*end);
     }
     for (const Touch* before : open)
-      add({before->last, touch.first, by_real_time, before->transaction, touch.transaction});
+      add({before->last, touch.first, level, before->transaction, touch.transaction});
   }
-  return all;
 }
 
 // A cycle of those up to this level, or one that ends at the initial version; nothing if there is none. Versions that nothing
@@ -633,6 +667,8 @@ void Dependencies::add_successions(std::uint32_t key, std::span<const Succession
     const std::uint32_t next = writes_[after].transaction;
     if (!contradicted || level < *contradicted)
       graph_.add(writes_[before].transaction, next, Dependency::ww, level, key, before, after);
+    if (level == Level::plain && first != second)
+      assumed_.push_back({writes_[before].transaction, next, {first, second}});
     const auto readers = std::equal_range(reads.begin(), reads.end(), Read{0, key, before, 0, true},
                                           [](const Read& a, const Read& b) { return a.write < b.write; });
     for (auto read = readers.first; read != readers.second; ++read) {

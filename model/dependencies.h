@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -31,6 +32,7 @@ class Dependencies {
 
   DependencyGraph& graph() { return graph_; }
   std::vector<AnomalyReport>& anomalies() { return anomalies_; }
+  std::vector<AssumedOrder>& assumed() { return assumed_; }
   std::uint64_t counted() const { return counted_total_; }
   bool counts(std::uint32_t transaction) const { return counted_[transaction] != 0; }
   // "T1 before T3: T1 wrote 5 to key 2, and T3 read it".
@@ -102,8 +104,10 @@ class Dependencies {
   void look_at_register(std::uint32_t reader, std::size_t access, std::uint32_t key, Local& local);
   bool shows_future(std::uint32_t reader, std::size_t access) const;
   void report_internal(std::uint32_t reader, std::size_t access);
+  void report_two_versions(std::uint32_t reader, std::uint32_t one, std::uint32_t other);
+  void report_duplicate(std::uint32_t reader, std::uint32_t key, std::uint64_t value);
   bool meet(std::uint32_t reader, std::uint32_t key, std::uint64_t value, std::uint32_t write);
-  void meet_all(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> values);
+  void depend_on_last(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> seen);
   bool take_list(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list);
   bool extend(std::uint32_t reader, std::uint32_t key, std::uint64_t value);
 
@@ -118,6 +122,8 @@ class Dependencies {
   void infer_register(std::uint32_t key, std::span<const Read> reads);
   std::vector<Touch> touches_of(std::uint32_t key, std::span<const Read> reads) const;
   std::vector<Succession> order_versions(std::span<const Touch> touches) const;
+  void follow_in_time(std::span<const Touch> touches, Level level,
+                      const std::function<void(const Succession&)>& add) const;
   std::vector<Succession> find_contradiction(std::uint32_t key, std::span<const Succession> all,
                                              Level level) const;
   void report_contradiction(std::uint32_t key, std::span<const Succession> cycle, Level level);
@@ -147,6 +153,7 @@ class Dependencies {
   std::vector<std::uint32_t> to_look_at_;
   std::uint64_t counted_total_ = 0;
   std::vector<AnomalyReport> anomalies_;
+  std::vector<AssumedOrder> assumed_;
   Anomalies reported_ = 0;
 };
 

@@ -47,8 +47,6 @@ struct Cycle {
 struct Cycles {
   std::vector<Cycle> found;  // at most one of each class and level, the shortest that was seen
   Anomalies undecided = 0;   // not found, but steps_max ended the search
-  // Where there is no cycle at all: the transactions, each behind everything that it depends on at any level.
-  std::vector<std::uint32_t> order;
 };
 
 class DependencyGraph {
@@ -65,8 +63,10 @@ class DependencyGraph {
   }
   std::uint64_t dependencies() const { return dependencies_; }  // ww, wr and rw that were added
 
-  // Classes that an earlier, equal or worse class at an equal or better level implies are left out. Call once, last.
+  // Classes that an earlier, equal or worse class at an equal or better level implies are left out. Call once, when all is added.
   [[nodiscard]] Cycles find_cycles(std::uint64_t steps_max);
+  // After that, if there is no cycle up to this level: the transactions, each behind all that it depends on (Kahn). Linear.
+  [[nodiscard]] std::vector<std::uint32_t> order(Level level) const;
 
  private:
   friend class CycleSearch;

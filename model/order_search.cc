@@ -49,7 +49,13 @@ class Search {
         steps_max_(steps_max),
         members_(history.size()) {}
 
-  OrderSearch run() {
+  OrderSearch run(std::span<const AssumedOrder> assumed) {
+    // As choices that rest on no free one, so none of them is ever dropped.
+    for (const auto& [first, second, met_by] : assumed) {
+      Causes causes{{}, {first, second, met_by[0], met_by[1]}};
+      sort_uniquely(causes.members);
+      choose_the_opposite({second, first}, std::move(causes));
+    }
     found_.verdict = settle() ? search() : Verdict::illegal;
     if (found_.verdict == Verdict::ok) found_.order = std::move(order_);
     return std::move(found_);
@@ -411,14 +417,14 @@ std::optional<OrderRules> order_rules_of(Isolation model) {
   }
 }
 
-OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules,
-                       std::uint64_t steps_max) {
+OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules, std::uint64_t steps_max,
+                       std::span<const AssumedOrder> assumed) {
   // Most stores that show the past still commit in time; and where they must, a wrong guess shows at once.
   if (rules.kept != Level::realtime) {
-    OrderSearch timely = Search(history, rules, true, steps_max).run();
+    OrderSearch timely = Search(history, rules, true, steps_max).run(assumed);
     if (timely.verdict == Verdict::ok) return timely;
   }
-  return Search(history, rules, false, steps_max).run();
+  return Search(history, rules, false, steps_max).run(assumed);
 }
 
 std::vector<ClientTransaction> as_registers(std::span<const ClientTransaction> lists) {

@@ -46,9 +46,9 @@ struct OrderSearch {
   std::uint64_t steps = 0;
 };
 
-// Requires a history that check_transactions() takes.
+// Requires a history that check_transactions() takes. `assumed`: of its report, if that has nothing against snapshot isolation.
 [[nodiscard]] OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules,
-                                     std::uint64_t steps_max);
+                                     std::uint64_t steps_max, std::span<const AssumedOrder> assumed = {});
 
 // A history of lists as one of registers that has the same orders: a list is its last element, and who appended something that was
 // read has read what stands before it. Requires that check_transactions() finds nothing against snapshot isolation, and that only

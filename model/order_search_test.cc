@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -83,6 +84,59 @@ TEST(OrderSearch, IsExactForSerialOrders) {
 TEST(OrderSearch, IsExactForSnapshots) {
   // The same; and two writers of a key could overlap.
   for (const Isolation model : kSnapshot) EXPECT_GT(expect_an_exact_search(model, 12'000, 5), 5u);
+}
+
+// In this serial order nobody meets an older version of a key than somebody has left who precedes it.
+bool keeps_versions(const Judge& time, const std::vector<std::uint32_t>& order) {
+  std::map<std::uint64_t, std::map<std::uint32_t, std::pair<int, int>>>
+      met;  // by key and transaction: first, last
+  std::map<std::uint64_t, int> versions;
+  for (const std::uint32_t each : order) {
+    for (const Access& access : time.history[each].accesses) {
+      if (access.verb == Access::Verb::read && !access.known) continue;
+      const int version = versions[access.key] += access.verb == Access::Verb::write ? 1 : 0;
+      met[access.key].try_emplace(each, version, version).first->second.second = version;
+    }
+  }
+  for (const auto& [key, all] : met) {
+    for (const auto& [a, of_a] : all) {
+      for (const auto& [b, of_b] : all) {
+        if (time.precedes(a, b) && of_b.first < of_a.second) return false;
+      }
+    }
+  }
+  return true;
+}
+
+TEST(OrderSearch, KeepsToWhatIsAssumedOfVersions) {
+  // Where no cycle shows it, an order could be given that the store was said not to have.
+  std::uint64_t mattered = 0;
+  for (std::uint64_t seed = 0; seed < 20'000 && !HasFailure(); ++seed) {
+    Draw draw(seed ^ 0x7e5);
+    const History history = Generator(draw, DataType::reg, draw_plan(draw, 6)).run();
+    const bool by_process = seed % 4 == 0;
+    const Judge time{history.transactions, DataType::reg, by_process ? Level::process : Level::realtime};
+    const VersionOrder versions = by_process ? VersionOrder::process : VersionOrder::linearizable;
+    const auto report =
+        check_transactions(history.transactions, {.type = DataType::reg, .versions = versions}).value();
+    const OrderRules rules{false, Level::plain};
+    OrderSearch any = find_order(history.transactions, rules, 1'000'000);
+    if (report.violates(Isolation::serializable) || any.verdict != Verdict::ok) continue;
+    const auto is_good = [&](const std::vector<std::uint32_t>& order) {
+      return !replay(history, order, rules) && keeps_versions(time, order);
+    };
+    mattered += is_good(any.order) ? 0 : 1;
+    const OrderSearch found = find_order(history.transactions, rules, 1'000'000, report.assumed);
+    if (found.verdict == Verdict::ok) {
+      EXPECT_TRUE(is_good(found.order)) << "seed " << seed << ": " << text_of(history, report);
+      continue;
+    }
+    std::ranges::sort(any.order);
+    do {
+      EXPECT_FALSE(is_good(any.order)) << "seed " << seed << ": " << text_of(history, report);
+    } while (std::ranges::next_permutation(any.order).found);
+  }
+  EXPECT_GT(mattered, 5u);
 }
 
 TEST(OrderSearch, ListsAsRegistersHaveTheSameSnapshots) {

@@ -97,14 +97,22 @@ std::expected<TransactionReport, std::string> check_transactions(std::span<const
     return each.anomaly >= Anomaly::cyclic_versions;
   };
   std::ranges::remove_copy_if(plain, std::back_inserter(report.anomalies), is_of_versions);
-  Cycles cycles = dependencies.graph().find_cycles(options.steps_max);
-  for (const Cycle& cycle : cycles.found) report.anomalies.push_back(report_of(cycle, dependencies));
+  const Cycles cycles = dependencies.graph().find_cycles(options.steps_max);
+  for (const Cycle& cycle : cycles.found) {
+    std::erase_if(report.anomalies,
+                  [&cycle](const AnomalyReport& each) { return each.anomaly == cycle.anomaly; });
+    report.anomalies.push_back(report_of(cycle, dependencies));
+  }
   // Mostly a cycle of transactions tells the same, and better.
   std::ranges::copy_if(plain, std::back_inserter(report.anomalies), is_of_versions);
   for (const AnomalyReport& each : report.anomalies) report.found |= set_of(each.anomaly);
   report.undecided = cycles.undecided;
-  if (options.type == DataType::list && report.found == 0) {
-    report.order = std::move(cycles.order);
+  report.assumed = std::move(dependencies.assumed());
+  if (options.type == DataType::list && !report.violates(Isolation::serializable)) {
+    Level kept = Level::realtime;
+    if (report.violates(Isolation::strict_serializable)) kept = Level::process;
+    if (report.violates(Isolation::strong_session_serializable)) kept = Level::plain;
+    report.order = dependencies.graph().order(kept);
     std::erase_if(report.order, [&dependencies](std::uint32_t each) { return !dependencies.counts(each); });
   }
   return report;

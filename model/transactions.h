@@ -20,6 +20,7 @@
 // bytes a transaction. Cycles, where there are any: dependency_graph.h.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <expected>
 #include <functional>
@@ -70,6 +71,12 @@ enum class VersionOrder : std::uint8_t {
   linearizable  // so does whoever is called later
 };
 
+// Two writers of a register, whose order follows from that assumption and from what two transactions met there.
+struct AssumedOrder {
+  std::uint32_t first = 0, second = 0;  // positions in the history
+  std::array<std::uint32_t, 2> met_by{};
+};
+
 struct TransactionCheckOptions {
   DataType type = DataType::list;
   // Registers: who reads a version and then writes has overwritten it, perhaps with others in between.
@@ -89,9 +96,11 @@ struct AnomalyReport {
 struct TransactionReport {
   std::vector<AnomalyReport> anomalies;  // one of each name; cycles last, of versions at the very end
   Anomalies found = 0;
-  // Lists, if nothing was found: those that happened, in an order that is strictly serializable. check_serial_order() says so.
+  // Lists, if they are serializable: those that happened, in a serial order that keeps as much of time as any does.
+  // check_serial_order() says so.
   std::vector<std::uint32_t> order;
-  Anomalies undecided = 0;  // the budget ended the search for these; everything else was decided
+  std::vector<AssumedOrder> assumed;  // registers: for order_search.h
+  Anomalies undecided = 0;            // the budget ended the search for these; everything else was decided
   // How much was at stake: a history in which nothing depends on anything satisfies everything.
   std::uint64_t counted = 0;       // transactions that happened
   std::uint64_t dependencies = 0;  // ww, wr and rw between them

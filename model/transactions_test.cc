@@ -203,7 +203,38 @@ TEST(Transactions, AnInternalAnomalyHidesNoOther) {
     expect(h, {"internal garbage-read", ""}, type);
     h.add({h.write(1, 9)}, Fate::aborted);
     expect(h, {"internal G1a", "read-uncommitted"}, type);
+    History half;
+    half.add({half.write(1, 1), half.write(1, 2)});
+    half.add({half.write(1, 3), half.read(1, {1})});
+    expect(half, {"internal G1b", "read-uncommitted"}, type);
+    History circle;
+    circle.add({circle.write(1, 1), circle.write(2, 1), circle.read(1, {2})});
+    circle.add({circle.write(1, 2), circle.read(2, {1})});
+    expect(circle, {"internal G1c", "read-uncommitted"}, type);
   }
+  History unisolated;
+  unisolated.add({unisolated.write(1, 1), unisolated.write(2, 1), unisolated.read(1, {1, 2})});
+  unisolated.add({unisolated.write(1, 2), unisolated.write(2, 2), unisolated.read(2, {2, 1})});
+  expect(unisolated, {"internal G0", ""});
+}
+
+TEST(Transactions, AnIncompatibleOrderHidesNoDuplicate) {
+  // Read uncommitted allows the one, and not the other.
+  History h;
+  h.add({h.write(1, 1)});
+  h.add({h.write(1, 2)});
+  h.add({h.read(1, {1})});
+  h.add({h.read(1, {2, 2})});
+  expect(h, {"duplicate-elements incompatible-order", ""});
+}
+
+TEST(Transactions, AReadThatDoesNotRepeatNeedsNoOrderOfVersions) {
+  // Between two blind writes there is no edge, and so there would be no cycle.
+  History h;
+  h.add({h.write(1, 1)});
+  h.add({h.write(1, 2)});
+  h.add({h.read(1, {1}), h.read(1, {2})});
+  expect(h, {"internal G-single", "cursor-stability"}, DataType::reg);
 }
 
 TEST(Transactions, CyclicVersions) {
@@ -372,10 +403,9 @@ TEST(TransactionsBruteForce, ListsAreJudgedExactly) {
       EXPECT_EQ(!report.violates(kSerializable[each]), legal)
           << name_of(kSerializable[each]) << " seed " << seed << ": " << text_of(history, report);
       tally[each].count(legal, report.violates(kSerializable[each]));
-    }
-    if (report.satisfies(Isolation::strict_serializable)) {
-      const auto wrong = check_serial_order(history.transactions, report.order);
-      EXPECT_EQ(wrong, std::nullopt) << "seed " << seed << ": " << *wrong;
+      if (!legal) continue;
+      EXPECT_EQ(check_serial_order(history.transactions, report.order, DataType::list, level), std::nullopt)
+          << "seed " << seed;
     }
   }
   for (const Tally& each : tally) each.expect_both_kinds(40'000);

@@ -66,6 +66,9 @@ struct CheckCommand {
   Exit check_objects(const std::string& text, HistoryFormat of, const HistoryRules& rules) const;
   Exit check_transactions(const std::string& text, HistoryFormat of, const HistoryRules& rules) const;
   EventCount read(const std::string& text, HistoryFormat of, const EventSink& sink) const;
+  Json rules_of(const HistoryRules& rules) const;
+  void print_head(HistoryFormat of, const HistoryRules& rules, const EventCount& count,
+                  std::size_t operations) const;
   Json json_head(HistoryFormat of, const HistoryRules& rules, Verdict verdict, std::size_t operations) const;
 };
 
@@ -194,22 +197,25 @@ EventCount CheckCommand::read(const std::string& text, HistoryFormat of, const E
 
 // ---- what is said
 
-Json rules_of(const HistoryRules& rules) {
-  Json json;
+Json CheckCommand::rules_of(const HistoryRules& rules) const {
+  Json said;
   const bool reg = rules.model == CheckModel::reg || rules.model == CheckModel::cas_register;
-  if (reg) json["initial"] = rules.initial.empty() ? "nil" : rules.initial;
-  if (rules.model == CheckModel::kv) json["initial"] = rules.initial.empty() ? "\"\"" : rules.initial;
-  if (rules.model != CheckModel::log) json["nil"] = rules.nil == NilRead::absent ? "absent" : "any";
+  if (reg) said["initial"] = rules.initial.empty() ? "nil" : rules.initial;
+  if (rules.model == CheckModel::kv) said["initial"] = rules.initial.empty() ? "\"\"" : rules.initial;
+  if (rules.model != CheckModel::log) said["nil"] = rules.nil == NilRead::absent ? "absent" : "any";
   if (rules.model == CheckModel::cas_register) {
-    json["failed_cas"] = rules.failed_cas == FailedCas::evidence ? "evidence" : "ignored";
+    said["failed_cas"] = rules.failed_cas == FailedCas::evidence ? "evidence" : "ignored";
   }
-  json["unknown"] = rules.unknown == UnknownOutcome::maybe ? "maybe" : "never";
-  if (!is_transactional(rules.model)) json["keys"] = rules.key_in_value ? "value" : "field";
-  return json;
+  said["unknown"] = rules.unknown == UnknownOutcome::maybe ? "maybe" : "never";
+  if (!is_transactional(rules.model)) said["keys"] = rules.key_in_value ? "value" : "field";
+  if (rules.model == CheckModel::rw_register)
+    said["version_order"] = version_order.empty() ? "unknown" : version_order;
+  if (no_writes_follow_reads) said["no_writes_follow_reads"] = true;
+  return said;
 }
 
-void print_head(HistoryFormat of, const HistoryRules& rules, const EventCount& count,
-                std::size_t operations) {
+void CheckCommand::print_head(HistoryFormat of, const HistoryRules& rules, const EventCount& count,
+                              std::size_t operations) const {
   fmt::print("{} history in {}: {} operations, {} events{}\n", name_of(rules.model), name_of(of), operations,
              count.events, count.skipped == 0 ? "" : fmt::format(", {} skipped", count.skipped));
   std::string words;
@@ -217,7 +223,7 @@ void print_head(HistoryFormat of, const HistoryRules& rules, const EventCount& c
   for (const auto& [rule, value] : said.items()) {
     std::string flag = rule;
     std::replace(flag.begin(), flag.end(), '_', '-');
-    words += fmt::format(" --{} {}", flag, value.get<std::string>());
+    words += " --" + flag + (value.is_string() ? " " + value.get<std::string>() : "");
   }
   fmt::print("judged by:{}\n", words);
 }
@@ -253,20 +259,29 @@ void print_core(const ObjectHistory& history, const Judgement& judgement) {
     if (!each.at_any_time) firm.push_back(&each);
   }
   const std::size_t loose = judgement.core.size() - firm.size();
-  fmt::print("These {} operations contradict each other, whatever the others did{}:\n", firm.size(),
-             loose == 0 ? "" : fmt::format(", and whenever {} of them took effect, if at all", loose));
+  fmt::print("{}, whatever the others did{}:\n",
+             firm.size() == 1 ? "Nothing explains this operation"
+                              : fmt::format("These {} operations contradict each other", firm.size()),
+             loose == 0 ? "" : fmt::format(", and whenever {} of those took effect, if at all", loose));
   for (std::size_t at = 0; at < std::min(firm.size(), kCoreShown); ++at) {
     fmt::print("  {}: {}\n", history.lines(firm[at]->operation),
                history.describe(history.operations()[firm[at]->operation]));
   }
   if (firm.size() > kCoreShown) fmt::print("  and {} more (--json has all)\n", firm.size() - kCoreShown);
+  if (!judgement.core_is_minimal) fmt::print("Fewer may do: the search for them had its budget spent.\n");
 }
 
 Exit CheckCommand::check_objects(const std::string& text, HistoryFormat of, const HistoryRules& rules) const {
   const JudgeOptions options = judge_options();
   ObjectHistory history(rules);
-  const EventCount count =
-      read(text, of, [&](const Event& event, const Forms& forms) { return history.take(event, forms); });
+  bool reads_name_keys = false;  // [key nil], as jepsen.independent invokes them
+  const EventCount count = read(text, of, [&](const Event& event, const Forms& forms) {
+    reads_name_keys |= event.type == EventType::invoke && event.f == "read" && event.value != nullptr &&
+                       event.value->kind == Form::Kind::list && event.value->count == 2;
+    return history.take(event, forms);
+  });
+  if (reads_name_keys && !rules.key_in_value)
+    fmt::print(stderr, "reads are invoked with pairs: if those are [key value], say --keys value\n");
   history.finish();
   show(fmt::format("judging {} operations", history.size()));
   const Judgement judgement = judge(history, options);
@@ -281,6 +296,7 @@ Exit CheckCommand::check_objects(const std::string& text, HistoryFormat of, cons
       out["core"].push_back(json_of(history, each.operation));
       out["core"].back()["at_any_time"] = each.at_any_time;
     }
+    out["core_is_minimal"] = judgement.core_is_minimal;
     out["reason"] = judgement.verdict == Verdict::unknown ? judgement.why_unknown : judgement.reason;
     out["objects"] = judgement.objects;
     out["steps"] = judgement.steps;
@@ -354,7 +370,7 @@ Exit CheckCommand::check_transactions(const std::string& text, HistoryFormat of,
   if (json) {
     Json out = json_head(of, rules, judgement->verdict, transactions);
     out["skipped"] = count.skipped;
-    if (!judgement->witness.empty()) out["witness"] = judgement->witness;
+    if (judgement->witness) out["witness"] = *judgement->witness;
     for (const model::AnomalyReport& each : report.anomalies) {
       out["anomalies"].push_back(
           {{"name", model::name_of(each.anomaly)}, {"transactions", each.transactions}, {"text", each.text}});
@@ -371,8 +387,7 @@ Exit CheckCommand::check_transactions(const std::string& text, HistoryFormat of,
     fmt::print("{}: {}{}\n", word_of(judgement->verdict),
                judgement->verdict == Verdict::illegal ? "not " : "",
                judgement->verdict == Verdict::unknown ? judgement->why_unknown : model::name_of(level));
-    if (judgement->verdict == Verdict::ok && rules.model == CheckModel::rw_register &&
-        judgement->witness.empty()) {
+    if (judgement->verdict == Verdict::ok && rules.model == CheckModel::rw_register && !judgement->witness) {
       fmt::print("as far as the order of versions can be told; --version-order may tell more\n");
     }
     for (const model::AnomalyReport& each : report.anomalies) {

@@ -120,8 +120,10 @@ void explain(const ObjectHistory& history, const ObjectPart& part, std::uint64_t
   std::uint32_t offender = 0;
   while (before[offender].returned != time) ++offender;
   if (!options.core) return;
-  judgement.core =
+  Core core =
       minimal_core(history, before, offender, options.by_key, std::min(options.steps_max, kCoreSteps));
+  judgement.core = std::move(core.operations);
+  judgement.core_is_minimal = core.is_minimal;
   judgement.reason = contradiction(history, part, before, offender, judgement.core);
   for (CoreOperation& each : judgement.core) each.operation = part.numbers[each.operation];
 }
@@ -220,8 +222,10 @@ std::optional<model::OrderRules> left_to_search(model::Isolation model, model::D
 }
 
 model::OrderSearch search(std::span<const model::ClientTransaction> history, model::OrderRules rules,
-                          const model::TransactionCheckOptions& options) {
-  if (options.type == model::DataType::reg) return model::find_order(history, rules, options.steps_max);
+                          const model::TransactionCheckOptions& options,
+                          const model::TransactionReport& report) {
+  if (options.type == model::DataType::reg)
+    return model::find_order(history, rules, options.steps_max, report.assumed);
   return model::find_order(model::as_registers(history), rules, options.steps_max);
 }
 
@@ -234,7 +238,7 @@ std::optional<std::string> what_is_wrong(std::span<const model::ClientTransactio
   if (const model::AnomalyReport* worst = report->worst(wanted)) return model::name_of(worst->anomaly);
   const auto rules = left_to_search(wanted, options.type, report->found);
   if (!rules) return std::nullopt;
-  const model::OrderSearch found = search(history, *rules, options);
+  const model::OrderSearch found = search(history, *rules, options, *report);
   if (found.verdict != Verdict::illegal) return std::nullopt;
   return no_order_explains(found.contradictory);
 }
@@ -268,7 +272,7 @@ void find_first_bad(const TransactionHistory& history, model::Isolation wanted,
   bad = std::min(bad, ends.size() - 1);
   std::optional<std::string> what = wrong(bad);
   if (!what && bad + 1 < ends.size()) what = wrong(bad = ends.size() - 1);
-  if (!what) return;     // what is open at the end was taken for aborted, and plays a part
+  if (!what) return;     // what was called behind the last end plays a part
   std::size_t good = 0;  // all before this one are
   for (std::size_t stride = 1; bad > 0; stride *= 2) {
     const std::size_t at = bad - std::min(bad, stride);
@@ -317,14 +321,19 @@ model::Isolation search_orders(std::span<const model::ClientTransaction> history
     const auto implies_it = [each](model::Isolation other) { return model::implies(other, each); };
     if (judgement.report.violates(each) || std::ranges::any_of(proven, implies_it)) continue;
     if (!rules) {
-      if (model::order_rules_of(each) && judgement.report.satisfies(each)) proven.push_back(each);
+      const auto serial = model::order_rules_of(each);  // of lists: inference has the order
+      if (!serial || !judgement.report.satisfies(each)) continue;
+      proven.push_back(each);
+      if (!model::implies(each, wanted) || judgement.witness) continue;
+      const std::vector<std::uint32_t>& order = judgement.report.order;
+      take_witness(order, model::check_serial_order(history, order, options.type, serial->kept), judgement);
       continue;
     }
-    const model::OrderSearch found = search(history, *rules, options);
+    const model::OrderSearch found = search(history, *rules, options, judgement.report);
     if (found.verdict == Verdict::ok) {
       proven.push_back(each);
       judgement.report.undecided &= ~model::forbidden_by(each);
-      if (!model::implies(each, wanted) || !judgement.witness.empty()) continue;
+      if (!model::implies(each, wanted) || judgement.witness) continue;
       take_witness(found.order,
                    rules->snapshots
                        ? model::check_snapshot_order(history, found.order, options.type, rules->kept)
@@ -367,10 +376,6 @@ std::expected<TransactionJudgement, std::string> judge(const TransactionHistory&
     judgement.verdict = Verdict::unknown;
     judgement.why_unknown = "the budget of " + std::to_string(options.steps_max) +
                             " edges was spent before every kind of cycle was looked for";
-  } else if (options.type == model::DataType::list && judgement.report.found == 0) {
-    const std::vector<std::uint32_t>& order = judgement.report.order;
-    take_witness(order, model::check_serial_order(history.transactions(), order), judgement);
-    return judgement;
   }
   const model::Isolation decisive = search_orders(history.transactions(), wanted, options, judgement);
   if (judgement.verdict == Verdict::illegal) find_first_bad(history, decisive, options, judgement);

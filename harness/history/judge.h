@@ -44,6 +44,7 @@ struct Judgement {
   // illegal
   std::optional<std::uint32_t> first_bad;  // an operation: its return
   std::vector<CoreOperation> core;         // in the order of their calls
+  bool core_is_minimal = false;            // else the budget ended the search for it
   std::string reason;                      // one sentence
 
   // ok: all that took effect, in an order that was checked by replay.
@@ -62,7 +63,7 @@ struct TransactionJudgement {
   std::string first_anomaly;  // that it then shows, or why it is illegal without one
   // ok, if an order explains it: those that happened, checked by replay. Each once if it is serial, else twice: for its
   // snapshot and its commit.
-  std::vector<std::uint32_t> witness;
+  std::optional<std::vector<std::uint32_t>> witness;
 };
 
 // Illegal if it shows what `wanted` forbids; and, where `wanted` is serializability or snapshot isolation, if no

@@ -285,6 +285,17 @@ TEST(Judge, AnAppendThatIsLostBehindAPutIsToldInWords) {
   EXPECT_EQ(judged("3 invoke put :key 1 :value ab;" + lines, rules_of(CheckModel::kv)).verdict, Verdict::ok);
 }
 
+TEST(Judge, ACoreSaysWhenItsBudgetEnded) {
+  // All that was not tried could be shown as if it had a part in the contradiction.
+  std::string lines;
+  for (int i = 0; i < 20; ++i) lines += "0 invoke write 1; 0 ok write 1; 0 invoke write 2; 0 ok write 2;";
+  lines += "0 invoke read nil; 0 ok read 1";
+  const Judgement poor = judged(lines, rules_of(CheckModel::reg), {.steps_max = 300});
+  ASSERT_EQ(poor.verdict, Verdict::illegal);
+  EXPECT_FALSE(poor.core_is_minimal);
+  EXPECT_TRUE(judged(lines, rules_of(CheckModel::reg)).core_is_minimal);
+}
+
 TEST(Judge, AnEndedBudgetIsNoVerdict) {
   // A check that gave up could say ok.
   std::string lines;
@@ -466,6 +477,7 @@ void compare(std::uint64_t seed, CheckModel model, std::uint64_t keys, std::uint
     return;
   }
   EXPECT_EQ(history.operations()[*judgement.first_bad].returned, *bad) << "seed " << seed << "\n" << lines;
+  EXPECT_TRUE(judgement.core_is_minimal);
   expect_core(brute, history, judgement, *first_illegal(true), "seed " + std::to_string(seed) + "\n" + lines);
 }
 
@@ -521,12 +533,16 @@ struct Transactions {
   std::string strongest;
   std::string text;  // of the first anomaly
   std::optional<std::uint64_t> first_bad_line;
+  std::optional<std::vector<std::uint32_t>> witness;
 };
 Transactions judged_transactions(const std::string& lines, CheckModel model,
                                  model::Isolation wanted = model::Isolation::strict_serializable,
-                                 const model::TransactionCheckOptions& options = {}) {
+                                 const model::TransactionCheckOptions& options = {},
+                                 UnknownOutcome unknown = UnknownOutcome::maybe) {
   Transactions result;
-  TransactionHistory history(rules_of(model));
+  HistoryRules rules = rules_of(model);
+  rules.unknown = unknown;
+  TransactionHistory history(rules);
   const auto done =
       read_events(edn_of(lines), HistoryFormat::edn,
                   [&](const Event& event, const Forms& forms) { return history.take(event, forms); });
@@ -541,6 +557,7 @@ Transactions judged_transactions(const std::string& lines, CheckModel model,
     return result;
   }
   result.verdict = judgement->verdict;
+  result.witness = judgement->witness;
   if (judgement->first_bad) result.first_bad_line = history.line_of(history.ends()[*judgement->first_bad]);
   for (const auto& each : judgement->report.anomalies)
     result.anomalies += std::string(model::name_of(each.anomaly)) + " ";
@@ -577,6 +594,39 @@ TEST(JudgeTransactions, ALegalHistoryHasAnOrder) {
       CheckModel::list_append);
   EXPECT_EQ(legal.verdict, Verdict::ok);
   EXPECT_EQ(legal.anomalies, "");
+  EXPECT_EQ(legal.witness, (std::vector<std::uint32_t>{0, 1}));
+  const Transactions stale = judged_transactions(
+      "0 invoke txn [[:append :x 1]]; 0 ok txn [[:append :x 1]]; 1 invoke txn [[:r :x nil]]; 1 ok txn [[:r "
+      ":x []]]",
+      CheckModel::list_append, model::Isolation::serializable);
+  EXPECT_EQ(stale.witness, (std::vector<std::uint32_t>{1, 0}));
+}
+
+TEST(JudgeTransactions, WhatNeverHappenedHasNotWhileItWasOpen) {
+  // No prefix would be illegal, or only the one that ends with the word that nobody knows.
+  for (const std::string end : {"", "; 0 info txn nil"}) {
+    EXPECT_EQ(judged_transactions(
+                  "0 invoke txn [[:append :x 1]]; 1 invoke txn [[:r :x nil]]; 1 ok txn [[:r :x [1]]]" + end,
+                  CheckModel::list_append, model::Isolation::serializable, {}, UnknownOutcome::never)
+                  .first_bad_line,
+              3u);
+  }
+}
+
+TEST(JudgeTransactions, TheSearchKeepsToTheOrderOfVersions) {
+  // The only order has the later writer of :x first, and no cycle says so.
+  const std::string lines =
+      "2 invoke txn [[:w :y 1] [:w :w 1]]; 3 invoke txn [[:r :y nil] [:r :z nil]];"
+      "0 invoke txn [[:r :w nil] [:w :x 1]]; 0 ok txn [[:r :w 1] [:w :x 1]];"
+      "1 invoke txn [[:w :x 2] [:w :y 2] [:w :z 2]]; 1 ok txn [[:w :x 2] [:w :y 2] [:w :z 2]];"
+      "2 ok txn [[:w :y 1] [:w :w 1]]; 3 ok txn [[:r :y 1] [:r :z 2]]";
+  const auto verdict = [&lines](model::VersionOrder versions) {
+    return judged_transactions(lines, CheckModel::rw_register, model::Isolation::serializable,
+                               {.versions = versions})
+        .verdict;
+  };
+  EXPECT_EQ(verdict(model::VersionOrder::unknown), Verdict::ok);
+  EXPECT_EQ(verdict(model::VersionOrder::linearizable), Verdict::illegal);
 }
 
 TEST(JudgeTransactions, FatesAreTakenFromTheOutcome) {

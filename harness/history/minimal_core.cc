@@ -10,6 +10,8 @@ using model::Operation;
 
 // What it costs to look at an operation at all, in model steps.
 constexpr std::uint64_t kStepsEach = 4;
+// Many operations without an interval can take any budget: one trial gets this part of what is left.
+constexpr std::uint64_t kTrialShare = 16;
 
 class CoreSearch {
  public:
@@ -22,15 +24,16 @@ class CoreSearch {
     }
   }
 
-  std::vector<CoreOperation> find(std::uint32_t offender) {
+  Core find(std::uint32_t offender) {
     shrink_by_key(offender);
     // What changes nothing first: without those who look, others need not be there either.
     for (bool again = true; again && steps_left_ > 0;) {
+      undecided_ = false;
       again = shrink_to_single(offender, true);
       shrink_by_process(offender);
       again = shrink_to_single(offender, false) || again;
     }
-    return what_is_left();
+    return {what_is_left(), steps_left_ > 0 && !undecided_};
   }
 
  private:
@@ -61,6 +64,7 @@ class CoreSearch {
   const std::vector<Operation>& operations_;
   std::vector<Left> left_;
   std::uint64_t steps_left_;
+  bool undecided_ = false;  // of a single operation, in this round
 };
 
 // Without the operations `out`, sorted. True if it is still illegal, and then they are out.
@@ -90,9 +94,10 @@ bool CoreSearch::take_out(const std::vector<std::uint32_t>& out, std::uint32_t o
   }
   rest.resize(kept);
   operations.resize(kept);
-  const model::CheckResult result =
-      check_part(history_, operations, by_key_, {.steps_max = steps_left_, .witness = false});
+  const model::CheckResult result = check_part(
+      history_, operations, by_key_, {.steps_max = steps_left_ / kTrialShare + 1, .witness = false});
   steps_left_ -= std::min(steps_left_, result.steps + kStepsEach * operations.size());
+  if (result.verdict == model::Verdict::unknown && out.size() == 1) undecided_ = true;
   if (result.verdict != model::Verdict::illegal) return false;
   left_ = std::move(rest);
   return true;
@@ -156,9 +161,8 @@ std::vector<CoreOperation> CoreSearch::what_is_left() const {
 
 }  // namespace
 
-std::vector<CoreOperation> minimal_core(const ObjectHistory& history,
-                                        const std::vector<Operation>& operations, std::uint32_t offender,
-                                        bool by_key, std::uint64_t steps_max) {
+Core minimal_core(const ObjectHistory& history, const std::vector<Operation>& operations,
+                  std::uint32_t offender, bool by_key, std::uint64_t steps_max) {
   return CoreSearch(history, operations, by_key, steps_max).find(offender);
 }
 

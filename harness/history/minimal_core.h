@@ -14,11 +14,14 @@
 
 namespace reel::harness {
 
+struct Core {
+  std::vector<CoreOperation> operations;
+  bool is_minimal = false;  // it is known of each that it cannot go
+};
+
 // `operations`: positions are kept; illegal at its last return, which belongs to `offender`. Ends early, with more operations
 // than needed, after steps_max model steps in all. The result is in the order of calls, positions in `operations`.
-[[nodiscard]] std::vector<CoreOperation> minimal_core(const ObjectHistory& history,
-                                                      const std::vector<model::Operation>& operations,
-                                                      std::uint32_t offender, bool by_key,
-                                                      std::uint64_t steps_max);
+[[nodiscard]] Core minimal_core(const ObjectHistory& history, const std::vector<model::Operation>& operations,
+                                std::uint32_t offender, bool by_key, std::uint64_t steps_max);
 
 }  // namespace reel::harness

@@ -33,6 +33,7 @@ std::optional<std::string> TransactionHistory::take(const Event& event, const Fo
     pending_.emplace(event.process, Pending{static_cast<std::uint32_t>(transactions_.size()), event.line});
     transactions_.push_back(std::move(transaction));
     ends_.push_back(ClientTransaction::kOpen);
+    ruled_out_.push_back(false);
     return std::nullopt;
   }
   if (found == pending_.end()) {
@@ -121,7 +122,7 @@ std::vector<ClientTransaction> TransactionHistory::until(std::uint64_t event) co
   std::vector<ClientTransaction> cut;
   for (std::size_t each = 0; each < transactions_.size() && transactions_[each].call <= event; ++each) {
     ClientTransaction& transaction = cut.emplace_back(transactions_[each]);
-    if (ends_[each] <= event) continue;
+    if (ends_[each] <= event || ruled_out_[each]) continue;
     transaction.fate = Fate::unknown;
     transaction.returned = ClientTransaction::kOpen;
     for (Access& access : transaction.accesses) {
@@ -135,8 +136,10 @@ std::vector<ClientTransaction> TransactionHistory::until(std::uint64_t event) co
 void TransactionHistory::finish() {
   pending_.clear();
   if (rules_.unknown == UnknownOutcome::maybe) return;
-  for (ClientTransaction& transaction : transactions_) {
-    if (transaction.fate == Fate::unknown) transaction.fate = Fate::aborted;
+  for (std::size_t each = 0; each < transactions_.size(); ++each) {
+    if (transactions_[each].fate != Fate::unknown) continue;
+    transactions_[each].fate = Fate::aborted;
+    ruled_out_[each] = true;
   }
 }
 

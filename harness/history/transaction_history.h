@@ -57,6 +57,7 @@ class TransactionHistory {
   ValueNames names_;
   std::vector<model::ClientTransaction> transactions_;
   std::vector<std::uint64_t> ends_;
+  std::vector<bool> ruled_out_;       // by transaction: its outcome is unknown, and taken for "never"
   std::vector<std::uint64_t> lines_;  // by event
   std::unordered_map<std::uint64_t, Pending> pending_;
   std::deque<std::vector<std::uint64_t>> blocks_;  // what was read; never moved
