@@ -20,7 +20,7 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/simulation_clients.cc simulation/simulation_liveness.cc
             simulation/situations.cc replay/space_time.cc replay/step_command.cc
             simulation/stopping.cc replay/time_travel.cc replay/trace_difference.cc replay/trial.cc
-            replay/other_worlds.cc)
+            replay/other_worlds.cc replay/culprit.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
                       PRIVATE reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.
@@ -30,7 +30,8 @@ target_link_libraries(reel_campaign PUBLIC reel_simulation PRIVATE fmt::fmt nloh
 add_library(reel_refusal STATIC process/progress.cc process/refusal.cc)
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
-                                            command/simulation_flags.cc command/trace.cc process/huge_pages.cc)
+                                            command/simulation_flags.cc command/trace.cc command/output_file.cc
+                                            process/huge_pages.cc)
 target_link_libraries(reel_simulation_commands PUBLIC reel_campaign reel_refusal CLI11::CLI11 fmt::fmt
                       PRIVATE nlohmann_json::nlohmann_json)
 # Histories of any system, and their judges.
@@ -45,7 +46,7 @@ reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads
           command/simulation_flags_test.cc simulation/cuts_test.cc simulation/disk_survey_test.cc replay/exploration_test.cc
           simulation/noticed_test.cc disk/provision_test.cc simulation/shape_test.cc replay/shrink_test.cc
           simulation/simulation_test.cc simulation/situations_test.cc replay/space_time_test.cc replay/time_travel_test.cc
-          replay/trace_difference_test.cc replay/other_worlds_test.cc LIBS reel_simulation_commands)
+          replay/trace_difference_test.cc replay/other_worlds_test.cc replay/culprit_test.cc LIBS reel_simulation_commands)
 reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)
 reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc BRUTE_FORCE LIBS reel_messages)
 reel_test(simulated_ports_test conformance/disk_conformance_test.cc conformance/port_contract.cc

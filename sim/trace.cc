@@ -12,7 +12,6 @@
 namespace reel::sim {
 namespace {
 
-constexpr char kMagic[] = {'R', 'E', 'E', 'L', 'T', 'R', 'C', '1'};
 constexpr std::size_t kHeaderBytesMax = 1u << 22;
 constexpr std::uint64_t kBodyBytesMax = 1ull << 30;
 // A body is mostly hashes, which do not shrink: a larger factor is a bomb, or next to empty.
@@ -254,6 +253,11 @@ std::expected<std::vector<std::byte>, std::string> decompress(std::span<const st
   return out;
 }
 
+bool is_counted(EventKind kind) {
+  return kind != EventKind::resume && kind != EventKind::fault && kind != EventKind::control &&
+         kind != EventKind::note;
+}
+
 }  // namespace
 
 TraceRecord abridge(const EventRecord& record) {
@@ -271,6 +275,15 @@ void thin(Trace& trace) {
   for (std::size_t i = 0; i < trace.records.size(); ++i) {
     if ((trace.skipped + i) % 4 != 0) trace.records[i].chain = 0;
   }
+}
+
+std::uint64_t events_before(const Trace& trace, std::uint64_t index) {
+  REEL_CHECK(index >= trace.skipped);
+  std::uint64_t behind = 0;
+  for (std::uint64_t i = index - trace.skipped; i < trace.records.size(); ++i) {
+    if (is_counted(trace.records[i].kind)) ++behind;
+  }
+  return trace.events - std::min(trace.events, behind);
 }
 
 std::string describe(const TraceRecord& record) {
@@ -292,7 +305,7 @@ std::vector<std::byte> encode_trace(const Trace& trace) {
   REEL_CHECK(ZSTD_isError(length) == 0 && body.size() <= kBodyBytesMax);
   packed.resize(length);
   Writer out;
-  out.append(std::as_bytes(std::span(kMagic)));
+  out.append(std::as_bytes(std::span(kTraceMagic)));
   out.fixed(kTraceVersion, 4);
   out.fixed(header.size(), 4);
   out.append(header);
@@ -306,8 +319,8 @@ std::vector<std::byte> encode_trace(const Trace& trace) {
 std::expected<Trace, std::string> decode_trace(std::span<const std::byte> bytes) {
   constexpr std::size_t kChecksumBytes = 8;
   Reader in(bytes);
-  const std::span<const std::byte> magic = in.take(sizeof kMagic);
-  if (magic.empty() || std::memcmp(magic.data(), kMagic, sizeof kMagic) != 0) {
+  const std::span<const std::byte> magic = in.take(kTraceMagic.size());
+  if (magic.empty() || std::memcmp(magic.data(), kTraceMagic.data(), kTraceMagic.size()) != 0) {
     return std::unexpected("not a trace of a simulated run");
   }
   const std::uint64_t version = in.fixed(4);
@@ -388,7 +401,9 @@ Replayer::~Replayer() { world_.remove_observer(this); }
 void Replayer::diverge(std::optional<TraceRecord> recorded, std::optional<TraceRecord> live,
                        std::string why) {
   if (divergence_) return;
-  std::string text = "record " + std::to_string(next_) + ": " + why;
+  std::string text = "event " + std::to_string(events_ + 1) + ": " + why;
+  if (confirmed_ < events_ && (recorded || live))
+    text += " (effects may differ from event " + std::to_string(confirmed_ + 1) + " on)";
   if (recorded) text += "; recorded: " + describe(*recorded);
   if (live) text += "; live: " + describe(*live);
   divergence_ = Divergence{next_, recorded, live, std::move(text)};
@@ -411,6 +426,9 @@ void Replayer::on_event(const EventRecord& record) {
       diverge(recorded, live, why);
     }
   }
+  if (divergence_) return;
+  if (is_counted(record.kind)) ++events_;
+  if (next_ < trace_.skipped || trace_.records[next_ - trace_.skipped].chain != 0) confirmed_ = events_;
   ++next_;
 }
 

@@ -30,6 +30,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "sim/decisions.h"
@@ -38,6 +39,7 @@
 
 namespace reel::sim {
 
+inline constexpr std::string_view kTraceMagic = "REELTRC1";
 inline constexpr std::uint32_t kTraceVersion = 2;
 
 struct TraceRecord {
@@ -79,6 +81,9 @@ struct Trace {
 // Keeps the chain of every fourth event only, counted from the start of the run: no compression makes those bytes fewer, and a
 // difference in effects alone shows three events later at most.
 void thin(Trace& trace);
+// As World::events() counts, and people are told: faults, ends of pauses and the harness's notes have records, and are no events.
+// `index` is of a record from the start of the run, not below `skipped`.
+[[nodiscard]] std::uint64_t events_before(const Trace& trace, std::uint64_t index);
 
 [[nodiscard]] std::vector<std::byte> encode_trace(const Trace& trace);
 [[nodiscard]] std::expected<Trace, std::string> decode_trace(std::span<const std::byte> bytes);
@@ -126,6 +131,8 @@ class Replayer final : public Observer {
   // expects and the run shows are not divergences.
   [[nodiscard]] const std::optional<Divergence>& finish();
   const std::optional<Divergence>& divergence() const { return divergence_; }
+  // The trace cannot tell of a difference in so many events any more: it has kept a chain behind them, or nothing of them.
+  std::uint64_t confirmed_events() const { return confirmed_; }
 
  private:
   void diverge(std::optional<TraceRecord> recorded, std::optional<TraceRecord> live, std::string why);
@@ -133,6 +140,8 @@ class Replayer final : public Observer {
   World& world_;
   const Trace& trace_;
   std::uint64_t next_ = 0;
+  std::uint64_t events_ = 0;  // before that record
+  std::uint64_t confirmed_ = 0;
   std::optional<Divergence> divergence_;
 };
 

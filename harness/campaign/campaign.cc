@@ -66,7 +66,7 @@ class Campaign {
            if (again.chain != sample.chain)
              how = "is another run in this build: go on with the build that began it, or begin anew";
            if (again.failure && again.failure->kind == FailureClass::crash)
-             how = "passed before, and now " + again.failure->text;
+             how = "came to its end before, and now " + again.failure->text;
          });
     return how.empty() ? how : fmt::format("seed {} of '{}' {}", sample.seed, options_.file, how);
   }
@@ -180,6 +180,16 @@ class Campaign {
   CampaignReport report_;
 };
 
+bool is_the_same_here(const SimulationOptions& options, const Play& play, const RunRecord& sample) {
+  std::optional<Job> job = Job{sample.seed, sample.respin};
+  bool same = false;
+  Workers(options, play, {})
+      .run([&job] { return std::exchange(job, std::nullopt); },
+           [&](const Job&, const RunRecord& again) { same = again.chain == sample.chain; },
+           [] { return true; });
+  return same;
+}
+
 void name_missing_shards(const std::vector<SeedRange>& ranges, std::vector<std::string>& gaps) {
   std::map<std::tuple<std::uint64_t, std::uint64_t, std::uint32_t>, std::set<std::uint32_t>> given;
   for (const SeedRange& range : ranges) given[{range.first, range.last, range.shards}].insert(range.shard);
@@ -208,7 +218,9 @@ std::expected<CampaignReport, std::string> run_campaign(
   return Campaign(options, progress).run();
 }
 
-std::expected<CampaignReport, std::string> merge_campaigns(const std::vector<std::string>& files) {
+std::expected<CampaignReport, std::string> merge_campaigns(const std::vector<std::string>& files,
+                                                           const Play& play) {
+  std::string ours, foreign;  // a file of each kind
   std::optional<CampaignContent> merged;
   std::vector<std::string> gaps;
   std::vector<SeedRange> ranges;
@@ -223,10 +235,14 @@ std::expected<CampaignReport, std::string> merge_campaigns(const std::vector<std
     if (seeds.last != kNoLastSeed && content->runs < seeds.count())
       gaps.push_back(fmt::format("'{}' has {} of its {} seeds", path, content->runs, seeds.count()));
     if (seeds.last == kNoLastSeed && content->runs == 0) gaps.push_back("'" + path + "' has no run");
+    if (play && files.size() > 1 && content->sample)
+      (is_the_same_here(content->head.simulation, play, *content->sample) ? ours : foreign) = path;
     merged = *std::move(content);
   }
   if (!merged) return std::unexpected("there is nothing to merge");
   name_missing_shards(ranges, gaps);
+  if (!ours.empty() && !foreign.empty())
+    gaps.push_back(fmt::format("'{}' was run by another build than '{}'", foreign, ours));
   merged->report.gaps = std::move(gaps);
   return std::move(merged->report);
 }

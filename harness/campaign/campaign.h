@@ -39,9 +39,10 @@ struct CampaignOptions {
 // How a campaign runs this seed: of 1 to 20 one twice, of 21 to 40 one, and so on; for each respin another one.
 [[nodiscard]] Job job_for(std::uint64_t seed, std::uint64_t respin);
 
-// Several campaigns of the same options as one. The error is a sentence.
+// Several campaigns of the same options as one. The error is a sentence. With `play`, one run of each file is made again: if that is
+// the same for some and not for others, they are of different builds, which is a gap. Builds that differ in other runs only pass.
 [[nodiscard]] std::expected<CampaignReport, std::string> merge_campaigns(
-    const std::vector<std::string>& files);
+    const std::vector<std::string>& files, const Play& play = {});
 
 // Makes a running campaign stop after the seeds that are under way; the second time at once, without them. Async-signal-safe.
 void interrupt_campaign();

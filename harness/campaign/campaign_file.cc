@@ -1,5 +1,6 @@
 #include "harness/campaign/campaign_file.h"
 
+#include <sys/file.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -100,7 +101,9 @@ std::expected<CampaignContent, std::string> read_campaign(const std::string& pat
     const std::uint64_t fresh = content.report.add(*record);
     if (content.head.strategy == Strategy::novelty)
       content.novelty.learn(record->seed, record->respin, fresh);
-    if (!record->failure && !content.sample) content.sample = *record;
+    const bool repeats = !record->failure || record->failure->kind == FailureClass::safety ||
+                         record->failure->kind == FailureClass::liveness;
+    if (repeats && !content.sample) content.sample = *record;
     ++content.runs;
     content.whole_bytes += line.size() + 1;
   }
@@ -116,6 +119,7 @@ std::expected<CampaignFile, std::string> CampaignFile::create(const std::string&
   }
   if (file == nullptr) return std::unexpected(because("make", path));
   CampaignFile campaign(file, path, {});
+  if (auto locked = campaign.lock(); !locked) return std::unexpected(locked.error());
   if (auto put = campaign.put(head_line(head)); !put) return std::unexpected(put.error());
   return campaign;
 }
@@ -125,11 +129,18 @@ std::expected<CampaignFile, std::string> CampaignFile::resume(const std::string&
   std::FILE* const file = std::fopen(path.c_str(), "r+e");
   if (file == nullptr) return std::unexpected(because("go on with", path));
   CampaignFile campaign(file, path, RunLineWriter(content.names, content.report.situations));
+  if (auto locked = campaign.lock(); !locked) return std::unexpected(locked.error());
   const auto whole = static_cast<off_t>(content.whole_bytes);
   if (ftruncate(fileno(file), whole) != 0 || fseeko(file, whole, SEEK_SET) != 0) {
     return std::unexpected(because("go on with", path));
   }
   return campaign;
+}
+
+// A file system that has no locks is no reason not to work.
+std::expected<void, std::string> CampaignFile::lock() {
+  if (flock(fileno(file_.get()), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return {};
+  return std::unexpected("the campaign of '" + path_ + "' is still running: wait for it, or interrupt it");
 }
 
 std::expected<void, std::string> CampaignFile::add(const RunRecord& record) {

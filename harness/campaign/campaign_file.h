@@ -44,7 +44,7 @@ struct CampaignContent {
   CampaignHead head;
   CampaignReport report;
   NoveltySearch novelty;            // as these runs have left it
-  std::optional<RunRecord> sample;  // its first run that passed
+  std::optional<RunRecord> sample;  // its first run that neither died nor was another the second time
   std::vector<std::string> names;   // of marks, as the file numbers them
   std::uint64_t runs = 0;           // in this file
   std::uint64_t whole_bytes = 0;    // up to the last whole line
@@ -56,7 +56,7 @@ struct CampaignContent {
 class CampaignFile {
  public:
   // A new file, or, with what read_campaign() found, the rest of one. The error is a sentence; a new campaign overwrites
-  // nothing.
+  // nothing, and a file has one writer at a time.
   [[nodiscard]] static std::expected<CampaignFile, std::string> create(const std::string& path,
                                                                        const CampaignHead& head);
   [[nodiscard]] static std::expected<CampaignFile, std::string> resume(const std::string& path,
@@ -71,6 +71,7 @@ class CampaignFile {
   };
   CampaignFile(std::FILE* file, std::string path, RunLineWriter writer)
       : file_(file), path_(std::move(path)), writer_(std::move(writer)) {}
+  [[nodiscard]] std::expected<void, std::string> lock();
   [[nodiscard]] std::expected<void, std::string> put(const std::string& line);
 
   std::unique_ptr<std::FILE, Close> file_;

@@ -103,7 +103,11 @@ void CampaignReport::add_failure(const RunRecord& record, const FailureRecord& f
   ++failures;
   ++failures_of[static_cast<std::size_t>(failure.kind)];
   FailureKind& kind = failing[failure.signature];
-  kind.first_seed = kind.seeds == 0 ? record.seed : std::min(kind.first_seed, record.seed);
+  if (kind.seeds == 0 ||
+      std::tie(record.seed, record.respin) < std::tie(kind.first_seed, kind.first_respin)) {
+    kind.first_seed = record.seed;
+    kind.first_respin = record.respin;
+  }
   const bool is_faster =
       kind.seeds == 0 || std::tie(record.events, record.seed) < std::tie(kind.events, kind.seed);
   ++kind.seeds;
@@ -257,14 +261,17 @@ std::string to_json(const CampaignReport& report, const std::vector<std::string>
                                {"trace", kind.failure.trace},
                                {"events", kind.events},
                                {"seeds", kind.seeds},
-                               {"first_seed", kind.first_seed}});
+                               {"first_seed", kind.first_seed},
+                               {"first_respin", kind.first_respin}});
   }
   return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
 std::string to_junit(const CampaignReport& report, const std::vector<std::string>& missing,
                      std::string_view command) {
-  const std::size_t failures = report.failing.size() + missing.size() + report.gaps.size();
+  std::vector<std::string> gaps = report.gaps;
+  if (report.interrupted) gaps.emplace_back("it was interrupted");
+  const std::size_t failures = report.failing.size() + missing.size() + gaps.size();
   const std::string seconds = std::to_string(report.wall_seconds.value_or(0));
   const std::string counts = "tests=\"" + std::to_string(1 + failures) + "\" failures=\"" +
                              std::to_string(failures) + "\" time=\"" + seconds + "\"";
@@ -291,7 +298,7 @@ std::string to_junit(const CampaignReport& report, const std::vector<std::string
     failed("fault " + fault, "coverage", "it never fired or was never noticed",
            "the campaign proves nothing about it");
   }
-  for (const std::string& gap : report.gaps) failed(gap, "coverage", "it is not the whole campaign", gap);
+  for (const std::string& gap : gaps) failed(gap, "coverage", "it is not the whole campaign", gap);
   return xml + "</testsuite>\n</testsuites>\n";
 }
 

@@ -17,12 +17,13 @@ namespace reel::harness {
 
 // Failing runs of one signature.
 struct FailureKind {
-  FailureRecord failure;         // of the fastest run that failed so: the one with the fewest events
-  std::uint64_t seed = 0;        // that run's
-  std::uint64_t respin = 0;      // likewise
-  std::uint64_t events = 0;      // likewise
-  std::uint64_t seeds = 0;       // how many runs failed so
-  std::uint64_t first_seed = 0;  // the lowest of them
+  FailureRecord failure;           // of the fastest run that failed so: the one with the fewest events
+  std::uint64_t seed = 0;          // that run's
+  std::uint64_t respin = 0;        // likewise
+  std::uint64_t events = 0;        // likewise
+  std::uint64_t seeds = 0;         // how many runs failed so
+  std::uint64_t first_seed = 0;    // the lowest of them
+  std::uint64_t first_respin = 0;  // of that run
 };
 
 class CampaignReport {
@@ -51,7 +52,7 @@ class CampaignReport {
   std::map<Cell, std::uint64_t> cells;  // how often a fault met a replica in that phase and role
   std::set<std::uint64_t> situations;   // different ones (situations.h)
   bool interrupted = false;
-  // Of merged ones, in sentences: shards that are not among them, files that lack seeds of theirs.
+  // Of merged ones, in sentences: shards that are not among them, files that lack seeds of theirs or are of another build.
   std::vector<std::string> gaps;
 
   double simulated_seconds() const { return static_cast<double>(simulated_ns) / 1e9; }
@@ -89,7 +90,7 @@ class CampaignReport {
 // The object that `reel sim --json` prints (design.md §10).
 [[nodiscard]] std::string to_json(const CampaignReport& report, const std::vector<std::string>& missing);
 // For CI systems: a case for all runs, one for each signature that failed, one for each fault kind that must be seen, and
-// for each gap.
+// for each gap; an interruption is one.
 // `command` repeats a run when a seed is appended to it.
 [[nodiscard]] std::string to_junit(const CampaignReport& report, const std::vector<std::string>& missing,
                                    std::string_view command);

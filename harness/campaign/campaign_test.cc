@@ -233,6 +233,24 @@ TEST(Campaign, NoveltyGoesWhereSituationsAreNew) {
   for (const auto& [signature, kind] : novelty.failing) EXPECT_GE(kind.respin, 5u);
 }
 
+// Without its respin, the first failing seed is one that passes.
+TEST(CampaignReports, NameTheFirstFailingRunWhole) {
+  CampaignReport report;
+  for (const std::uint64_t respin : {7u, 2u, 5u}) {
+    RunRecord record = record_of(failing(pretend({}), "rare", "deep in one shape"));
+    record.respin = respin;
+    report.add(record);
+  }
+  EXPECT_EQ(report.failing.begin()->second.first_respin, 2u);
+}
+
+// Five seeds of a thousand would be all green.
+TEST(CampaignReports, OfAnInterruptedOneSaySo) {
+  CampaignReport report;
+  report.interrupted = true;
+  EXPECT_TRUE(to_junit(report, {}, "").contains("failures=\"1\""));
+}
+
 // A campaign that fails at every seed would fill a disk with the same.
 TEST(Campaign, StopsAfterSoManyFailures) {
   CampaignOptions options = campaign_of(1000, break_rules, 1);
@@ -393,6 +411,43 @@ TEST_F(CampaignFiles, GoOnWithTheirOwnBuildOnly) {
   ASSERT_FALSE(resumed.has_value());
   EXPECT_NE(resumed.error().find("another run in this build"), std::string::npos) << resumed.error();
   EXPECT_EQ(content("a"), before);
+}
+
+// A machine with yesterday's build would vouch for its share of the seeds.
+TEST_F(CampaignFiles, OfAnotherBuildAreAGap) {
+  const Play older = [](const SimulationOptions& one) {
+    RunReport report = failing(pretend(one), "log-order", "mended since");
+    ++report.chain;
+    return report;
+  };
+  const auto shard = [&](std::uint32_t number, const Play& play, const std::string& name) {
+    CampaignOptions options = campaign_of(4, play);
+    options.seeds.shard = number;
+    options.seeds.shards = 2;
+    options.file = file(name);
+    (void)run(options);
+    return options.file;
+  };
+  const std::string one = shard(1, pretend, "one"), two = shard(2, pretend, "two"),
+                    old = shard(2, older, "old");
+  EXPECT_TRUE(merge_campaigns({one, two}, pretend).value().gaps.empty());
+  EXPECT_TRUE(merge_campaigns({one, two}, older).value().gaps.empty()) << "any build may add them up";
+  EXPECT_EQ(merge_campaigns({one, old}, pretend).value().gaps,
+            std::vector<std::string>{"'" + old + "' was run by another build than '" + one + "'"});
+}
+
+// Two that write into one file leave nothing that can be read.
+TEST_F(CampaignFiles, HaveOneWriter) {
+  CampaignOptions options = campaign_of(1);
+  options.file = file("a");
+  options.resume = true;
+  {
+    const auto running = CampaignFile::create(options.file, {});
+    const auto second = run_campaign(options, {});
+    ASSERT_FALSE(second.has_value());
+    EXPECT_TRUE(second.error().contains("still running")) << second.error();
+  }
+  EXPECT_EQ(run(options).seeds, 1u);
 }
 
 // A report would name a trace that could not be written.

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
+#include "harness/command/output_file.h"
 #include "harness/process/huge_pages.h"
 #include "harness/process/progress.h"
 #include "harness/replay/exploration.h"
@@ -34,7 +35,7 @@ struct ExploreCommand {
   Exit run() const;
   Exit climb() const;
   explorer::Exploration search(double& seconds) const;
-  void keep_counterexample(const explorer::Exploration& found) const;
+  Exit tell(const explorer::Exploration& found, double seconds) const;
   void print(const explorer::Exploration& found, double seconds) const;
   void print_json(const explorer::Exploration& found, double seconds) const;
   std::string claim(const explorer::Exploration& found) const;
@@ -155,10 +156,20 @@ void ExploreCommand::print(const explorer::Exploration& found, double seconds) c
   fmt::print("{}\n", claim(found));
 }
 
-void ExploreCommand::keep_counterexample(const explorer::Exploration& found) const {
-  if (found.acts.empty()) return;
-  const auto written = write_trace(trace_of({bounds, found.acts}), trace);
-  if (!written) refuse(written.error());
+// A counterexample that cannot be kept is told all the same: it may have taken hours.
+Exit ExploreCommand::tell(const explorer::Exploration& found, double seconds) const {
+  if (json) {
+    print_json(found, seconds);
+  } else {
+    print(found, seconds);
+  }
+  if (!found.acts.empty()) {
+    demand_room_for(OutputKind::trace, trace);
+    if (const auto written = write_trace(trace_of({bounds, found.acts}), trace); !written)
+      refuse(written.error());
+  }
+  if (found.end == explorer::End::violated) return Exit::finding;
+  return interrupted != 0 ? Exit::interrupted : Exit::ok;
 }
 
 // Smaller bounds first, one thing more at a time: so at the end stands the largest that was exhausted.
@@ -172,10 +183,9 @@ Exit ExploreCommand::climb() const {
     if (step.minutes <= 0) break;
     double seconds = 0;
     const explorer::Exploration found = step.search(seconds);
-    keep_counterexample(found);
+    if (found.end == explorer::End::violated) return step.tell(found, seconds);
     fmt::print("{:.1f} s, {} states: {}\n", seconds, found.progress.states, step.claim(found));
     std::fflush(stdout);
-    if (found.end == explorer::End::violated) return Exit::finding;
     if (found.end != explorer::End::exhausted) break;
     exhausted = "the largest that was " + step.claim(found);
     const bool more_entries = step.bounds.entries < bounds.entries;
@@ -197,14 +207,7 @@ Exit ExploreCommand::run() const {
   if (ladder) return climb();
   double seconds = 0;
   const explorer::Exploration found = search(seconds);
-  keep_counterexample(found);
-  if (json) {
-    print_json(found, seconds);
-  } else {
-    print(found, seconds);
-  }
-  if (found.end == explorer::End::violated) return Exit::finding;
-  return interrupted != 0 ? Exit::interrupted : Exit::ok;
+  return tell(found, seconds);
 }
 
 }  // namespace

@@ -2,11 +2,15 @@
 
 #include <fmt/core.h>
 
+#include <atomic>
+#include <csignal>
+#include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
+#include "harness/command/output_file.h"
 #include "harness/command/simulation_flags.h"
 #include "harness/process/progress.h"
 #include "harness/replay/exploration.h"
@@ -15,6 +19,13 @@
 
 namespace reel::harness {
 namespace {
+
+std::atomic<int> interruptions{0};
+
+// Candidates inherit it, and so do not die of a terminal's Ctrl-C. Two may be meant as one: timeout(1) sends them so.
+void interrupt_shrinking(int /*signal*/) {
+  if (++interruptions > 2) std::_Exit(static_cast<int>(Exit::interrupted));
+}
 
 struct ShrinkCommand {
   SimulationFlags flags;
@@ -25,6 +36,7 @@ struct ShrinkCommand {
   double seconds = 60;
   std::uint32_t jobs = 0;
   bool json = false;
+  std::string of_the_run;  // a flag that was given, and that a trace has settled
 
   Exit run() const;
   Exit print_counterexample(const sim::Trace& trace) const;
@@ -34,7 +46,6 @@ struct ShrinkCommand {
 };
 
 Trial ShrinkCommand::trial() const {
-  if (path.empty() == which.seed.empty()) misuse("give a trace or --seed, one of them");
   Trial trial;
   if (!path.empty()) {
     const auto trace = read_trace(path);
@@ -104,6 +115,7 @@ Exit ShrinkCommand::print_counterexample(const sim::Trace& trace) const {
     refuse(path + " does not fail in this build, so there is nothing to shrink: " +
            whole.impossible.value_or("its steps break no rule"));
   }
+  demand_room_for(OutputKind::trace, where());
   const std::vector<explorer::Act> fewer = explorer::shortened(counterexample->bounds, counterexample->acts);
   const auto written = write_trace(trace_of({counterexample->bounds, fewer}), where());
   if (!written) refuse(written.error());
@@ -122,15 +134,22 @@ Exit ShrinkCommand::print_counterexample(const sim::Trace& trace) const {
 }
 
 Exit ShrinkCommand::run() const {
+  if (path.empty() == which.seed.empty()) misuse("give a trace or --seed, one of them");
+  if (!path.empty() && !of_the_run.empty())
+    misuse("a trace has its own seed and options: leave out " + of_the_run);
   std::string its_failure;
-  if (!path.empty() && which.seed.empty()) {
+  if (!path.empty()) {
     const auto trace = read_trace(path);
     if (!trace) refuse(trace.error());
     if (is_exploration(*trace)) return print_counterexample(*trace);
     if (trace->failure) its_failure = signature_of(*trace->failure);
   }
   const Trial failing = trial();
+  demand_room_for(OutputKind::trace, where());
+  std::signal(SIGINT, interrupt_shrinking);
+  std::signal(SIGTERM, interrupt_shrinking);
   ShrinkOptions options;
+  options.interrupted = [] { return interruptions != 0; };
   options.runs_max = runs;
   options.seconds_max = runs != 0 ? 0 : seconds;
   options.jobs = processes_of(jobs);
@@ -153,7 +172,7 @@ Exit ShrinkCommand::run() const {
     if (!recorded) refuse(recorded.error());
   }
   print(*shrunk);
-  return Exit::ok;
+  return interruptions != 0 ? Exit::interrupted : Exit::ok;
 }
 
 }  // namespace
@@ -163,11 +182,13 @@ void add_shrink(CLI::App& app, Run& run) {
       "shrink", "Make a failing run minimal: the fewest decisions that fail in the same way");
   command->footer(
       "Example: reel shrink --seed 42 --workload locks\n"
-      "         reel shrink failing.trace --seconds 20    # writes failing.min.trace");
+      "         reel shrink failing.trace --seconds 20    # writes failing.min.trace\n\n"
+      "Ctrl-C ends the search, and keeps the smallest run so far; the third one keeps nothing.");
   auto state = std::make_shared<ShrinkCommand>();
-  command->add_option("trace", state->path, "trace of a failing run");
   state->flags.add_to(*command);
   state->which.add_to(*command, "a failing seed, with the flags that it was run with");
+  const std::vector<CLI::Option*> choose_the_run = command->get_options();
+  command->add_option("trace", state->path, "trace of a failing run");
   command->add_option("--out", state->out,
                       "where the minimal trace goes (default: beside the trace, .min.trace)");
   command->add_option("--seconds", state->seconds, "begin no candidate after this long")
@@ -176,7 +197,10 @@ void add_shrink(CLI::App& app, Run& run) {
                       "instead: try so many candidates; then the result does not depend on the machine");
   command->add_option("--jobs", state->jobs, "runs at once (default: one per core)");
   command->add_flag("--json", state->json, "end with one JSON object");
-  command->callback([state, &run] { run = [state] { return state->run(); }; });
+  command->callback([state, choose_the_run, &run] {
+    state->of_the_run = given_among(choose_the_run);
+    run = [state] { return state->run(); };
+  });
 }
 
 }  // namespace reel::harness

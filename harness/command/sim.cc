@@ -10,6 +10,7 @@
 
 #include "harness/campaign/campaign.h"
 #include "harness/command/command.h"
+#include "harness/command/output_file.h"
 #include "harness/command/simulation_flags.h"
 #include "harness/process/progress.h"
 #include "harness/replay/exploration.h"
@@ -38,7 +39,7 @@ struct SimCommand {
   std::size_t last_events = 0;
   std::string traces;
   std::string of_campaigns;  // a flag that was given, and means nothing to a single run
-  std::string of_the_run;    // one that a trace has settled
+  std::string of_the_run;    // one that a trace or a campaign's file has settled
 
   Exit run() const;
   Exit run_one(const SimulationOptions& options, const std::vector<sim::Override>& overrides = {}) const;
@@ -67,6 +68,10 @@ Exit exit_of(const CampaignReport& report, const std::vector<std::string>& missi
   return report.interrupted ? Exit::interrupted : Exit::ok;
 }
 
+std::string run_in_words(std::uint64_t seed, std::uint64_t respin) {
+  return respin == 0 ? std::to_string(seed) : fmt::format("{} respin {}", seed, respin);
+}
+
 // One line that changes, and one that stays for each new kind of failure; on a terminal only.
 class Display {
  public:
@@ -77,7 +82,8 @@ class Display {
     for (const auto& [signature, kind] : report.failing) {
       if (!known_.insert(signature).second) continue;
       show_done();
-      fmt::print(stderr, "seed {}: {}: {}\n", kind.seed, name_of(kind.failure.kind), shown(signature));
+      fmt::print(stderr, "seed {}: {}: {}\n", run_in_words(kind.seed, kind.respin),
+                 name_of(kind.failure.kind), shown(signature));
     }
     if (!is_time) return;
     shown_at_ = now;
@@ -94,7 +100,8 @@ class Display {
   double shown_at_ = -1;
 };
 
-void print_report(const CampaignReport& report, const std::vector<std::string>& missing) {
+void print_report(const CampaignReport& report, const std::vector<std::string>& missing,
+                  const std::string& like) {
   std::string wall = report.wall_seconds ? fmt::format(" in {:.1f} s", *report.wall_seconds) : "";
   if (report.resumed.seeds > 0)
     wall = fmt::format(" (the last {} seeds{})", report.seeds - report.resumed.seeds, wall);
@@ -113,10 +120,12 @@ void print_report(const CampaignReport& report, const std::vector<std::string>& 
                count.armed, count.fired, count.noticed, count.downgraded);
   }
   for (const auto& [signature, kind] : report.failing) {
-    fmt::print("seed {}{}: {}: {}: {}{}{}\n", kind.seed,
-               kind.respin != 0 ? fmt::format(" respin {}", kind.respin) : "", name_of(kind.failure.kind),
-               kind.failure.oracle, kind.failure.text,
-               kind.seeds > 1 ? fmt::format(" [{} seeds, the first is {}]", kind.seeds, kind.first_seed) : "",
+    fmt::print("{}: {}: {}: {}{}{}\n",
+               like.empty() ? "seed " + run_in_words(kind.seed, kind.respin) : "like " + like,
+               name_of(kind.failure.kind), kind.failure.oracle, kind.failure.text,
+               kind.seeds > 1 ? fmt::format(" [{} seeds, the first is {}]", kind.seeds,
+                                            run_in_words(kind.first_seed, kind.first_respin))
+                              : "",
                kind.failure.trace.empty() ? "" : " (" + kind.failure.trace + ")");
   }
   if (report.undecided() > 0) {
@@ -143,22 +152,19 @@ struct Telling {
   bool json = false;
   bool matrix = false;
   std::string junit;
+  std::string like = {};  // the trace that the run is made from: its seed alone is another run
 };
-
-// Before anything is run for it.
-void demand_room_for(const std::string& junit) {
-  if (!junit.empty() && !std::ofstream(junit, std::ios::trunc)) refuse("cannot write '" + junit + "'");
-}
 
 Exit tell(const CampaignReport& report, const Telling& how) {
   const std::vector<std::string> missing = missing_faults(report);
   if (how.json) {
     fmt::print("{}\n", to_json(report, missing));
   } else {
-    print_report(report, missing);
+    print_report(report, missing, how.like);
     if (how.matrix) fmt::print("\n{}", matrix_of(report));
   }
   if (!how.junit.empty()) {
+    demand_room_for(OutputKind::junit, how.junit);  // also now: it may be the trace that was just written
     std::ofstream out(how.junit, std::ios::binary | std::ios::trunc);
     out << to_junit(report, missing, command_of(report.simulation));
     if (!out.flush()) refuse("cannot write '" + how.junit + "'");
@@ -172,6 +178,9 @@ CampaignOptions SimCommand::campaign() const {
   options.seeds.last = 100;
   if (!file.empty() && !resume.empty())
     misuse("--file begins a campaign and --resume goes on with one: give one of them");
+  if (!resume.empty() && (!of_the_run.empty() || shard != "1/1"))
+    misuse("--resume takes seeds and options from its file: leave out " +
+           (of_the_run.empty() ? "--shard" : of_the_run));
   if (!seeds.empty()) parse_seeds(seeds, options.seeds.first, options.seeds.last);
   if (minutes < 0) misuse("--minutes must not be negative");
   if (minutes > 0 && seeds.empty()) options.seeds.last = kNoLastSeed;
@@ -215,7 +224,7 @@ Exit SimCommand::run_one(const SimulationOptions& options,
   report.add(record);
   report.marks.clear();
   report.marks.insert(run.marks.begin(), run.marks.end());  // of one run: how often
-  const Exit exit = tell(report, {json, matrix, junit});
+  const Exit exit = tell(report, {json, matrix, junit, like});
   if (!json) fmt::print("chain {:016x}\n", run.chain);
   return exit;
 }
@@ -239,13 +248,17 @@ Exit SimCommand::run() const {
     if (!of_campaigns.empty()) misuse(of_campaigns + " is for campaigns: give --seeds, which may be one");
     if (trace.empty() && (!marks.empty() || last_events != 0))
       misuse("--mark and --last shape a recording: give --trace");
+    demand_room_for(OutputKind::trace, trace);
     return like.empty() ? run_one(which.of_seed(flags.options())) : run_like();
   }
   if (which.respin != 0) misuse("--respin is of one seed: give --seed");
   if (!trace.empty())
     misuse("--trace records one run: give --seed; for failing runs of a campaign use --traces");
   const CampaignOptions options = campaign();
-  demand_room_for(junit);
+  demand_room_for(OutputKind::junit, junit);
+  if (!junit.empty())
+    std::ofstream(junit, std::ios::trunc)
+        .close();  // if this one is killed, an old report must not pass for its own
   std::signal(SIGINT, [](int) { interrupt_campaign(); });
   std::signal(SIGTERM, [](int) { interrupt_campaign(); });
   Display display;
@@ -256,7 +269,7 @@ Exit SimCommand::run() const {
   for (const auto& [signature, kind] : report->failing) {
     if (traces.empty() || !kind.failure.trace.empty() || kind.failure.kind == FailureClass::crash) continue;
     fmt::print(stderr, "seed {} has no trace in '{}': --seed with --trace records one, or says why not\n",
-               kind.seed, traces);
+               run_in_words(kind.seed, kind.respin), traces);
   }
   if (report->interrupted && !options.file.empty()) {
     fmt::print(stderr, "`reel sim --resume {}` goes on\n", options.file);
@@ -265,7 +278,8 @@ Exit SimCommand::run() const {
 }
 
 Exit MergeCommand::run() const {
-  auto merged = merge_campaigns(files);
+  demand_room_for(OutputKind::junit, junit);
+  auto merged = merge_campaigns(files, simulate);
   if (!merged) refuse(merged.error());
   for (const std::string& gap : merged->gaps) fmt::print(stderr, "not the whole campaign: {}\n", gap);
   if (partial) merged->gaps.clear();
@@ -316,7 +330,7 @@ void add_sim(CLI::App& app, Run& run) {
   CLI::App* merge = command->add_subcommand("merge", "Several campaign files as one report");
   merge->footer(
       "Example: reel sim merge one.campaign two.campaign three.campaign --json\n\n"
-      "Exit status: as of `reel sim`; 1 also if shards or seeds are missing.");
+      "Exit status: as of `reel sim`; 1 also if shards or seeds are missing, or are of different builds.");
   auto merging = std::make_shared<MergeCommand>();
   merge->add_option("FILE", merging->files, "campaign files, of the same options")->required();
   merge->add_flag("--json", merging->json, "end with one JSON object");
@@ -326,9 +340,7 @@ void add_sim(CLI::App& app, Run& run) {
   merge->add_flag("--partial", merging->partial, "shards or seeds that are missing are no failure");
   command->require_subcommand(0, 1);
   command->callback([state, merging, command, merge, choose_the_run, &run] {
-    for (const CLI::Option* option : choose_the_run) {
-      if (option->count() > 0) state->of_the_run = option->get_name();
-    }
+    state->of_the_run = given_among(choose_the_run);
     for (const char* flag : {"--minutes", "--shard", "--cpu-seconds", "--file", "--resume", "--traces"}) {
       if (command->count(flag) > 0) state->of_campaigns = flag;
     }

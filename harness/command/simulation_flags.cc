@@ -96,6 +96,13 @@ SimulationOptions SeedFlags::of_seed(const SimulationOptions& options) const {
   return one;
 }
 
+std::string given_among(const std::vector<CLI::Option*>& options) {
+  for (const CLI::Option* option : options) {
+    if (option->count() > 0) return option->get_name();
+  }
+  return {};
+}
+
 void parse_seeds(const std::string& text, std::uint64_t& first, std::uint64_t& last) {
   const char* const end = text.data() + text.size();
   const auto [after, error] = std::from_chars(text.data(), end, first);

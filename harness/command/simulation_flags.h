@@ -3,6 +3,7 @@
 
 #include <CLI/CLI.hpp>
 #include <string>
+#include <vector>
 
 #include "harness/campaign/campaign_file.h"
 #include "harness/campaign/search.h"
@@ -37,6 +38,9 @@ struct SeedFlags {
   [[nodiscard]] SimulationOptions of_strategy(SimulationOptions options) const;
   [[nodiscard]] SimulationOptions of_seed(const SimulationOptions& options) const;
 };
+
+// The name of one that was given; empty: none was.
+[[nodiscard]] std::string given_among(const std::vector<CLI::Option*>& options);
 
 // "7" or "1..200"; refuses anything else.
 void parse_seeds(const std::string& text, std::uint64_t& first, std::uint64_t& last);

@@ -8,6 +8,7 @@
 
 #include "harness/command/command.h"
 #include "harness/process/progress.h"
+#include "harness/replay/culprit.h"
 #include "harness/replay/exploration.h"
 #include "harness/replay/recording.h"
 #include "harness/replay/space_time.h"
@@ -35,7 +36,7 @@ struct ReplayCommand {
   bool travels() const { return !until.empty() || steps || futures != 0 || culprit || !at.empty(); }
   Exit travel() const;
   Exit travel_in_counterexample(const sim::Trace& trace) const;
-  Exit show_state(const sim::Trace& trace) const;
+  Exit show_state(const sim::Trace& trace, std::uint64_t entries_max) const;
   Exit show_futures(const sim::Trace& trace) const;
   Exit show_culprit(const sim::Trace& trace) const;
 };
@@ -139,10 +140,11 @@ Moment moment_of(const std::string& text) {
   misuse("this run has no machine '" + name + "': name one such as node1 or client101");
 }
 
-Exit ReplayCommand::show_state(const sim::Trace& trace) const {
+Exit ReplayCommand::show_state(const sim::Trace& trace, std::uint64_t entries_max) const {
   const Moment moment = moment_of(until);
   std::string unknown;
-  const auto played = play_until(trace, moment, [&](Simulation& simulation) {
+  std::string state;
+  const auto look = [&](Simulation& simulation) {
     std::vector<NodeId> machines;
     for (const std::string& name : inspected) {
       const auto machine = machine_by_name(simulation, name);
@@ -151,12 +153,14 @@ Exit ReplayCommand::show_state(const sim::Trace& trace) const {
     }
     if (inspected.empty()) machines = simulation.replicas();
     if (!unknown.empty()) return;
-    for (const NodeId machine : machines) fmt::print("{}", inspect(simulation, machine));
+    for (const NodeId machine : machines) state += inspect(simulation, machine);
     if (const auto& failure = simulation.world().failure())
-      fmt::print("the run has failed: {}\n", failure->text);
-  });
+      state += "the run has failed: " + failure->text + "\n";
+  };
+  const auto played = play_until(trace, moment, look, entries_max);
   if (!played) refuse(paths.front() + ": " + played.error());
   if (!unknown.empty()) no_such_machine(unknown);
+  fmt::print("{}", state);
   return Exit::ok;
 }
 
@@ -176,7 +180,7 @@ Exit ReplayCommand::show_futures(const sim::Trace& trace) const {
   const auto past = past_of(trace);
   if (!past) refuse(paths.front() + ": " + past.error());
   const Futures found =
-      fork_at(*past, moment_of(at), futures == 0 ? CulpritOptions().futures : futures, processes_of(jobs));
+      fork_at(*past, moment_of(at), futures == 0 ? kFuturesOfAPoint : futures, processes_of(jobs));
   std::map<std::string, std::uint32_t> signatures;
   for (const std::string& signature : found.signatures) ++signatures[signature];
   if (json) {
@@ -201,17 +205,21 @@ Exit ReplayCommand::show_culprit(const sim::Trace& trace) const {
            " is of a run that dies or never ends, and would take the search with it: use --fork with --at");
   const auto past = past_of(trace);
   if (!past) refuse(paths.front() + ": " + past.error());
-  CulpritOptions options;
-  if (futures != 0) options.futures = futures;
-  options.jobs = processes_of(jobs);
-  options.progress = [](const Futures& point) {
-    show(fmt::format("event {}: {} of {} futures fail", point.events, point.alike, point.count));
-  };
-  const Culprit found = find_culprit(*past, options);
+  const Culprit found = find_culprit(past->events, futures == 0 ? kFuturesOfAPoint : futures,
+                                     [&](std::uint64_t events, std::uint32_t first, std::uint32_t count) {
+                                       Futures point =
+                                           fork_at(*past, {events, {}}, count, processes_of(jobs), first);
+                                       show(fmt::format("{} futures; event {}: {} of {} fail", first + count,
+                                                        point.events, point.alike, point.count));
+                                       return point;
+                                     });
   show_done();
   const Futures& after = found.curve[found.jump];
   if (json) {
-    nlohmann::ordered_json object{{"trace", paths.front()}, {"event", after.events}, {"last", after.last}};
+    nlohmann::ordered_json object{{"trace", paths.front()},
+                                  {"event", after.events},
+                                  {"last", after.last},
+                                  {"confirmed", found.confirmed}};
     object["curve"] = nlohmann::ordered_json::array();
     for (const Futures& point : found.curve)
       object["curve"].push_back({{"events", point.events},
@@ -228,8 +236,16 @@ Exit ReplayCommand::show_culprit(const sim::Trace& trace) const {
     return Exit::ok;
   }
   const Futures& before = found.curve[found.jump - 1];
-  fmt::print("culprit: between events {} and {} it rises from {} to {} of {}\n{}\n", before.events,
-             after.events, before.alike, after.alike, after.count, after.last);
+  const std::string rise =
+      fmt::format("between events {} and {} it rises from {} of {} to {} of {}", before.events, after.events,
+                  before.alike, before.count, after.alike, after.count);
+  if (found.confirmed) {
+    fmt::print("culprit: {}\n{}\n", rise, after.last);
+  } else {
+    fmt::print(
+        "no single event is clearly the culprit; {}, which may be chance. A larger --fork looks longer\n",
+        rise);
+  }
   return Exit::ok;
 }
 
@@ -286,8 +302,10 @@ Exit ReplayCommand::travel() const {
   const sim::Trace trace = trace_at(paths.front());
   if (is_exploration(trace)) return travel_in_counterexample(trace);
   // On the way to a moment the run is held against the records, if there are any before it.
-  if (until.empty() || trace.skipped > 0) demand_the_same_run(paths.front(), trace);
-  if (!until.empty()) return show_state(trace);
+  const bool has_all_records = trace.skipped == 0 && !ends_its_process(trace);
+  const std::uint64_t entries =
+      !until.empty() && has_all_records ? UINT64_MAX : demand_the_same_run(paths.front(), trace);
+  if (!until.empty()) return show_state(trace, entries);
   if (culprit) return show_culprit(trace);
   if (!at.empty()) return show_futures(trace);
   const auto stepped = step_through(trace, STDIN_FILENO);
@@ -331,6 +349,8 @@ Exit view(const std::string& path, std::uint64_t lines, std::uint64_t columns) {
 Exit diff(const std::vector<std::string>& paths) {
   const sim::Trace left = trace_at(paths[0]);
   const sim::Trace right = trace_at(paths[1]);
+  if (is_exploration(left) != is_exploration(right))
+    refuse("one is a counterexample of an exploration and one a simulated run: they have nothing in common");
   const TraceDifference difference = difference_of(left, right);
   fmt::print("{}", describe(difference));
   return difference.same() ? Exit::ok : Exit::finding;
@@ -378,7 +398,8 @@ void add_replay(CLI::App& app, Run& run) {
   command->add_flag("--step", state->steps,
                     "read commands from the input: forward and backward, event by event");
   command->add_option("--fork", state->futures,
-                      "run so many other futures from --at on, and count those that fail");
+                      "run so many other futures from --at on, and count those that fail; with --culprit: at "
+                      "first, from each moment");
   command->add_option("--at", state->at, "where --fork begins: a time, or a number of events");
   command->add_flag("--culprit", state->culprit,
                     "find the event at which the failure becomes likely, by futures from many moments");

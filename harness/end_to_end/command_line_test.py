@@ -145,6 +145,20 @@ class Words(Contract):
 
 
 class Campaigns(Contract):
+    def test_no_output_takes_the_place_of_a_campaign(self):
+        """`merge --junit *.campaign` would overwrite the first of them; flags that change nothing would seem to."""
+        campaign, report = self.directory / "one.campaign", self.directory / "report.xml"
+        self.succeeds("sim", "--seeds", "5..5", "--file", campaign, "--junit", report)
+        before = campaign.read_bytes()
+        self.succeeds("sim", "merge", campaign, "--junit", report)
+        for command in (["sim", "merge", campaign, "--junit"], ["sim", "--resume", campaign, "--junit"],
+                        ["sim", "--seed", 5, "--trace"], ["shrink", "--seed", 5, "--out"]):
+            self.refused(FINDING, ["name another file"], *command, campaign)
+            self.refused(FINDING, ["cannot write", "No such file"], *command, self.directory / "no" / "where")
+        self.assertEqual(campaign.read_bytes(), before)
+        self.refused(USAGE, ["leave out --seeds"], "sim", "--resume", campaign, "--seeds", "5..9")
+        self.refused(USAGE, ["leave out --nodes"], "shrink", "any.trace", "--nodes", 1)
+
     CALM = ("sim", "--setting", "calm", "--workload", "log")
 
     def test_a_part_is_not_the_whole(self):

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cstdio>
 
+#include "harness/simulation/byte_streams.h"
 #include "node/describe.h"
 
 namespace reel::harness {
@@ -162,7 +163,10 @@ std::string inspect(Simulation& simulation, NodeId machine) {
     }
     out += "  " + seconds_of(coming[i].time) + " " + std::string(sim::name_of(coming[i].kind));
     if (coming[i].peer.value != 0) out += " from " + name_of(coming[i].peer);
-    const std::string words = describe(coming[i].parcel);
+    const io::Parcel& parcel = coming[i].parcel;
+    const std::string words = simulation.shape().rpc && parcel.is<io::Bytes>()
+                                  ? describe_segment(parcel.get<io::Bytes>().span())
+                                  : describe(parcel);
     out += (words.empty() ? "" : ": " + words) + "\n";
   }
   return out;
@@ -185,13 +189,16 @@ void Narrator::on_event(const sim::EventRecord& record) {
   number_ = simulation_.world().events();
   text_ = std::move(step_);
   step_.clear();
+  if (text_.empty() && record.kind == sim::EventKind::message && simulation_.shape().rpc)
+    text_ = "with a piece of an RPC stream";
 }
 
 void Narrator::on_step(const node::Node&, const io::Now&, const node::Event& event, const node::Effects&) {
+  const char* const also = step_.empty() ? "" : "; ";  // a piece of a stream may complete several
   if (const auto* received = std::get_if<node::ReceivedParcel>(&event)) {
-    step_ = "from " + name_of(received->from) + ": " + describe(received->parcel);
+    step_ += also + ("from " + name_of(received->from)) + ": " + describe(received->parcel);
   } else if (const auto* request = std::get_if<node::Request>(&event)) {
-    step_ = describe(request->body);
+    step_ += also + describe(request->body);
   }
 }
 

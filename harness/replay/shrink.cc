@@ -172,6 +172,7 @@ class Shrinker {
     return allowed - std::min(runs_, allowed);
   }
   bool spent() const {
+    if (options_.interrupted && options_.interrupted()) return true;
     return runs_left() == 0 || (options_.seconds_max > 0 && seconds() > share_ * options_.seconds_max);
   }
 

@@ -48,6 +48,7 @@ struct ShrinkOptions {
   double seconds_max = 60;
   std::uint32_t jobs = 1;
   std::function<void(const ShrinkProgress&)> progress;  // may be empty
+  std::function<bool()> interrupted = {};  // likewise; from its first true on the budget counts as used up
 };
 
 struct Shrunk {

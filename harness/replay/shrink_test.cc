@@ -212,6 +212,22 @@ TEST(Shrink, LeavesLittleOfWhatClientsChoose) {
   EXPECT_LE(shrunk->after.decisions, 5u);  // six stay unless stretches are cut out
 }
 
+// Whoever has no more patience would lose all that was gained.
+TEST(Shrink, ThatIsInterruptedKeepsWhatItHas) {
+  Tampering tampering;
+  tampering.messages = give_every_vote;
+  std::uint64_t runs = 0;
+  ShrinkOptions options;
+  options.seconds_max = 0;
+  options.progress = [&runs](const ShrinkProgress& progress) { runs = progress.runs; };
+  options.interrupted = [&runs] { return runs >= 20; };
+  const auto shrunk = shrink(failing(tampering, seeded(1, Setting::harsh, Workload::append)), options);
+  ASSERT_TRUE(shrunk.has_value()) << shrunk.error();
+  EXPECT_FALSE(shrunk->complete);
+  EXPECT_LT(shrunk->runs, 100u);
+  EXPECT_LT(shrunk->after.decisions, shrunk->before.decisions);
+}
+
 // All that its clients choose while they wait for two minutes could stay; or what is left could be stuck by the cuts alone.
 TEST(Shrink, LeavesLittleOfARunThatIsStuck) {
   Tampering tampering;

@@ -15,7 +15,6 @@
 #include "harness/process/child_process.h"
 #include "harness/replay/recording.h"
 #include "harness/replay/step_command.h"
-#include "io/ports/assert.h"
 
 namespace reel::harness {
 namespace {
@@ -37,23 +36,34 @@ std::expected<Trial, std::string> trial_of(const sim::Trace& trace) {
 }  // namespace
 
 std::expected<void, std::string> play_until(const sim::Trace& trace, const Moment& moment,
-                                            const std::function<void(Simulation&)>& look) {
+                                            const std::function<void(Simulation&)>& look,
+                                            std::uint64_t entries_max) {
   const auto trial = trial_of(trace);
   if (!trial) return std::unexpected(trial.error());
   Simulation simulation(trial->options, trial->overrides);
-  const sim::Replayer replayer(simulation.world(), trace);
-  bool looked = false;
-  if (!is_reached(moment, simulation.world())) {
-    simulation.between_events([&] {
-      if (replayer.divergence() || !is_reached(moment, simulation.world())) return true;
-      looked = true;
+  sim::World& world = simulation.world();
+  std::optional<sim::Replayer> replayer;
+  if (!ends_its_process(trace)) replayer.emplace(world, trace);
+  std::uint64_t entries = 0;
+  std::optional<std::uint64_t> looked_at;
+  const auto goes_on = [&] {
+    if (!looked_at && (is_reached(moment, world) || entries >= entries_max)) {
+      looked_at = world.events();
       look(simulation);
-      return false;
+    }
+    return !looked_at || (replayer && replayer->confirmed_events() < *looked_at);
+  };
+  if (goes_on()) {
+    simulation.between_events([&] {
+      ++entries;
+      return goes_on();
     });
     (void)simulation.run();
   }
-  if (replayer.divergence()) return std::unexpected(replayer.divergence()->text);
-  if (!looked) look(simulation);
+  const bool is_over = goes_on();  // and nobody has stopped it
+  if (replayer && is_over) (void)replayer->finish();
+  if (replayer && replayer->divergence()) return std::unexpected(replayer->divergence()->text);
+  if (!looked_at) look(simulation);
   return {};
 }
 
@@ -251,68 +261,61 @@ struct Future {
   std::string said;
 };
 
-// Forks futures off a run at one moment after the other.
+// Forks futures off a run.
 class Forker {
  public:
-  Forker(const Past& past, std::uint32_t count, std::uint32_t jobs)
-      : trial_(past.trial), wanted_(past.signature), count_(count), jobs_(std::max(1u, jobs)) {}
+  Forker(const Past& past, std::uint32_t first, std::uint32_t count, std::uint32_t jobs)
+      : trial_(past.trial),
+        wanted_(past.signature),
+        first_(first),
+        count_(count),
+        jobs_(std::max(1u, jobs)) {}
 
-  // At each of the moments, which rise. A future never returns from here.
-  std::vector<Futures> at(std::span<const Moment> moments,
-                          const std::function<void(const Futures&)>& progress) {
+  // A future never returns from here.
+  Futures at(const Moment& moment) {
     Simulation simulation(trial_.options, trial_.overrides, trial_.between);
     const Narrator narrator(simulation);
-    std::vector<Futures> found;
-    std::size_t next = 0;
-    const auto look = [&] {
-      while (next < moments.size() && is_reached(moments[next], simulation.world())) {
-        ++next;
-        const bool goes_on = fork_all(simulation, narrator, found);
-        if (!goes_on) return true;
-        if (progress) progress(found.back());
-      }
-      return next < moments.size();
+    std::optional<Futures> found;
+    const auto goes_on = [&] {
+      if (!tells_ && !found && is_reached(moment, simulation.world())) found = fork_all(simulation, narrator);
+      return !found;
     };
-    bool future = false;
-    if (look() && !tells_) {
-      simulation.between_events([&] { return tells_ || look(); });
-      future = true;
+    if (goes_on()) {
+      simulation.between_events(goes_on);
+      (void)simulation.run();
     }
-    if (future || tells_) (void)simulation.run();
     if (tells_) tell(simulation);
+    if (found) return *std::move(found);
     // Beyond the run's end there is nothing to choose any more.
-    for (; next < moments.size(); ++next) {
-      found.push_back(past(simulation, narrator));
-      found.back().count = count_;
-      if (const auto& failure = simulation.world().failure()) {
-        const std::string signature = signature_of({failure->oracle, failure->signature, failure->text});
-        found.back().failed = count_;
-        found.back().alike = signature == wanted_ ? count_ : 0;
-        found.back().signatures.assign(count_, signature);
-      }
+    Futures futures = past(simulation, narrator);
+    if (const auto& failure = simulation.world().failure()) {
+      const std::string signature = signature_of({failure->oracle, failure->signature, failure->text});
+      futures.failed = count_;
+      futures.alike = signature == wanted_ ? count_ : 0;
+      futures.signatures.assign(count_, signature);
     }
-    return found;
+    return futures;
   }
 
  private:
-  static Futures past(Simulation& simulation, const Narrator& narrator) {
+  Futures past(Simulation& simulation, const Narrator& narrator) const {
     Futures futures;
+    futures.count = count_;
     futures.events = simulation.world().events();
     futures.time = simulation.world().time();
     futures.last = futures.events == 0 ? "event 0: nothing has happened" : narrator.last();
     return futures;
   }
 
-  // False in a future, which is to go on with its run.
-  bool fork_all(Simulation& simulation, const Narrator& narrator, std::vector<Futures>& found) {
+  // Nothing in a future, which is to go on with its run.
+  std::optional<Futures> fork_all(Simulation& simulation, const Narrator& narrator) {
     Futures futures = past(simulation, narrator);
-    futures.count = count_;
     std::vector<std::optional<std::string>> said(count_);  // at its end; empty: it passes
     std::vector<Future> running;
     for (std::uint32_t next = 0; next < count_ || !running.empty();) {
       if (next < count_ && running.size() < jobs_) {
         Future future;
-        if (start(simulation, next, future)) return false;
+        if (start(simulation, next, future)) return std::nullopt;
         if (future.process > 0) running.push_back(future);
         ++next;
         continue;
@@ -327,8 +330,7 @@ class Forker {
       if (*signature == wanted_ || wanted_.starts_with(*signature + kDiedAt)) ++futures.alike;
       futures.signatures.push_back(*signature);
     }
-    found.push_back(std::move(futures));
-    return true;
+    return futures;
   }
 
   // True in the future.
@@ -352,7 +354,7 @@ class Forker {
     tells_ = true;
     tells_to_ = ends[1];
     sim::World& world = simulation.world();
-    world.decisions().reseed(io::keyed_hash(trial_.options.seed, {kFuture, world.events(), number}));
+    world.decisions().reseed(io::keyed_hash(trial_.options.seed, {kFuture, world.events(), first_ + number}));
     return true;
   }
 
@@ -398,35 +400,12 @@ class Forker {
 
   Trial trial_;
   std::string wanted_;
+  std::uint32_t first_;
   std::uint32_t count_;
   std::uint32_t jobs_;
   bool tells_ = false;  // this process is a future
   int tells_to_ = -1;
 };
-
-// From `first` to `last`, both included, as evenly as whole numbers allow.
-std::vector<Moment> between(std::uint64_t first, std::uint64_t last, std::uint32_t points) {
-  std::vector<Moment> moments;
-  const std::uint64_t steps = std::min<std::uint64_t>(last - first, std::max(2u, points) - 1);
-  for (std::uint64_t i = 0; i <= steps; ++i) {
-    const std::uint64_t at = steps == 0 ? first : first + (last - first) * i / steps;
-    moments.push_back({at, {}});
-  }
-  return moments;
-}
-
-// 0: it rises nowhere.
-std::size_t largest_rise(const std::vector<Futures>& curve) {
-  std::size_t best = 0;
-  const auto rise = [&curve](std::size_t i) {
-    return i == 0 ? 0
-                  : static_cast<std::int64_t>(curve[i].alike) - static_cast<std::int64_t>(curve[i - 1].alike);
-  };
-  for (std::size_t i = 1; i < curve.size(); ++i) {
-    if (rise(i) > rise(best)) best = i;
-  }
-  return best;
-}
 
 }  // namespace
 
@@ -436,34 +415,9 @@ std::expected<Past, std::string> past_of(const sim::Trace& trace) {
   return Past{*std::move(trial), trace.events, trace.failure ? signature_of(*trace.failure) : ""};
 }
 
-Futures fork_at(const Past& past, const Moment& moment, std::uint32_t count, std::uint32_t jobs) {
-  return Forker(past, count, jobs).at(std::span(&moment, 1), {}).front();
-}
-
-Culprit find_culprit(const Past& past, const CulpritOptions& options) {
-  REEL_CHECK(!past.signature.empty());
-  Culprit culprit;
-  const auto look = [&](std::span<const Moment> moments) {
-    return Forker(past, options.futures, options.jobs).at(moments, options.progress);
-  };
-  culprit.curve = look(between(0, past.events, options.points));
-  for (std::uint32_t round = 0; round < options.rounds; ++round) {
-    const std::size_t jump = largest_rise(culprit.curve);
-    if (jump == 0) break;
-    const std::uint64_t low = culprit.curve[jump - 1].events;
-    const std::uint64_t high = culprit.curve[jump].events;
-    if (high - low <= 1) break;
-    const std::vector<Moment> closer = between(low, high, std::max(3u, options.points));
-    std::vector<Futures> found = look(std::span(closer).subspan(1, closer.size() - 2));
-    // One entry of the queue may be several events, so that a point comes to lie on its neighbour.
-    std::erase_if(found,
-                  [low, high](const Futures& point) { return point.events <= low || point.events >= high; });
-    if (found.empty()) break;
-    culprit.curve.insert(culprit.curve.begin() + static_cast<std::ptrdiff_t>(jump),
-                         std::make_move_iterator(found.begin()), std::make_move_iterator(found.end()));
-  }
-  culprit.jump = largest_rise(culprit.curve);
-  return culprit;
+Futures fork_at(const Past& past, const Moment& moment, std::uint32_t count, std::uint32_t jobs,
+                std::uint32_t first) {
+  return Forker(past, first, count, jobs).at(moment);
 }
 
 }  // namespace reel::harness

@@ -17,9 +17,12 @@
 namespace reel::harness {
 
 // Plays a trace up to a moment and calls `look` there, once; at the run's end if that comes first. The run is held against
-// the trace on the way. The error is a sentence: it is another run, or one of options that this build does not know.
+// the trace on the way, and some events beyond: what `look` saw counts only if there is no error. The error is a sentence: it is
+// another run, or one of options that this build does not know. Of a run that ends its process there are no records:
+// replay_end() says whether it is the same, and after how many entries of the world's queue it has to stop.
 [[nodiscard]] std::expected<void, std::string> play_until(const sim::Trace& trace, const Moment& moment,
-                                                          const std::function<void(Simulation&)>& look);
+                                                          const std::function<void(Simulation&)>& look,
+                                                          std::uint64_t entries_max = UINT64_MAX);
 
 // Reads commands, a line each, from the file descriptor `in` until its end or "quit", and prints what they ask for. The
 // error is a sentence.
@@ -44,24 +47,9 @@ struct Futures {
   std::uint32_t unended = 0;            // took too long, were killed, or could not be started
   std::vector<std::string> signatures;  // of each that failed, in order
 };
-// `count` futures from a moment on, `jobs` at once. They depend on the past, the moment and their number alone. If the run
-// ends before the moment, so do its futures: they are that run.
-[[nodiscard]] Futures fork_at(const Past& past, const Moment& moment, std::uint32_t count,
-                              std::uint32_t jobs);
-
-struct CulpritOptions {
-  std::uint32_t futures = 12;  // of each point
-  std::uint32_t points = 11;   // of each round
-  std::uint32_t rounds = 5;
-  std::uint32_t jobs = 1;
-  std::function<void(const Futures&)> progress;  // may be empty
-};
-struct Culprit {
-  std::vector<Futures> curve;  // by events: how likely the failure is after each of them
-  std::size_t jump = 0;        // the largest rise is from curve[jump - 1] to curve[jump]; 0: there is none
-};
-// Looks closer and closer at where the share of futures that fail like the past's rises most, until that is between two
-// neighbouring events or the rounds are over. Requires a past that fails.
-[[nodiscard]] Culprit find_culprit(const Past& past, const CulpritOptions& options);
+// `count` futures from a moment on, `jobs` at once. They are numbered from `first` on, and depend on the past, the moment and
+// their number alone. If the run ends before the moment, so do its futures: they are that run.
+[[nodiscard]] Futures fork_at(const Past& past, const Moment& moment, std::uint32_t count, std::uint32_t jobs,
+                              std::uint32_t first = 0);
 
 }  // namespace reel::harness

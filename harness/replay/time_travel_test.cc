@@ -5,6 +5,7 @@
 
 #include <csignal>
 
+#include "harness/replay/culprit.h"
 #include "harness/replay/lines_for_tests.h"
 #include "harness/replay/recording.h"
 #include "harness/simulation/tampering_for_tests.h"
@@ -77,6 +78,51 @@ TEST(PlayUntil, StopsAtItsMomentOfThatVeryRun) {
   trace.records[700].chain ^= 1;
   EXPECT_FALSE(play_until(trace, *parse_moment("1500"), [](Simulation&) {}).has_value());
   EXPECT_TRUE(play_until(trace, *parse_moment("100"), [](Simulation&) {}).has_value());
+}
+
+// Where a trace has kept no chain, a state could be shown that the recorded run never had.
+TEST(PlayUntil, GoesOnUntilTheTraceVouchesForWhatItShows) {
+  sim::Trace trace = record(harsh_appends(1)).trace;
+  sim::thin(trace);
+  trace.records[700].chain ^= 1;
+  const std::uint64_t vouched = sim::events_before(trace, 697);
+  ASSERT_LT(vouched + 1, sim::events_before(trace, 700));
+  EXPECT_TRUE(play_until(trace, {vouched, {}}, [](Simulation&) {}).has_value());
+  const auto played = play_until(trace, {vouched + 1, {}}, [](Simulation&) {});
+  ASSERT_FALSE(played.has_value());
+  EXPECT_TRUE(played.error().contains("from event " + std::to_string(vouched + 1) + " on")) << played.error();
+}
+
+// The last moments before a process dies are what one looks for, and a step further the looker dies too.
+TEST(PlayUntil, ComesAsFarAsARunThatEndsItsProcess) {
+  Tampering dies;
+  int replies = 0;
+  dies.replies = [&replies](ClientReply&) {
+    if (++replies == 50) _exit(1);
+  };
+  const Trial trial{harsh_appends(1), {}, dies.between()};
+  const TrialOutcome end = run_trial(trial, {}, true);
+  ASSERT_EQ(end.end, TrialEnd::crashed);
+  std::uint64_t events = 0;
+  const auto look = [&events](Simulation& simulation) { events = simulation.world().events(); };
+  ASSERT_TRUE(play_until(trace_of_end(trial, end), *parse_moment("99s"), look, end.entries).has_value());
+  EXPECT_EQ(events, end.events);
+}
+
+// Over RPC all that is under way would be "message", and nothing more.
+TEST(Inspect, TellsOfTheStreamsOfRpc) {
+  SimulationOptions options = harsh_appends(1);
+  options.nodes = 3;
+  options.wire = Wire::rpc;
+  Simulation simulation(options);
+  std::string states;
+  simulation.between_events([&] {
+    states += inspect(simulation, NodeId(1));
+    return simulation.world().events() < 300;
+  });
+  (void)simulation.run();
+  for (const char* words : {"opens RPC stream ", "bytes 0 to ", "acknowledges "})
+    EXPECT_TRUE(states.contains(words)) << words;
 }
 
 // Inspecting a machine that is not there, or is down, must say so.
@@ -197,25 +243,21 @@ TEST(Futures, AreManyAndRepeatable) {
   // At the very end there is nothing left to choose.
   const Futures end = fork_at(past, {report.events, {}}, 4, 2);
   EXPECT_EQ(end.alike, 4u);
-  CulpritOptions few;
-  few.futures = 4;
-  few.points = 4;
-  few.rounds = 3;
-  few.jobs = 2;
-  const Culprit culprit = find_culprit(past, few);
-  ASSERT_GT(culprit.jump, 0u);
-  EXPECT_EQ(culprit.curve.back().alike, few.futures);
-  for (std::size_t i = 1; i < culprit.curve.size(); ++i) {
+  EXPECT_EQ(fork_at(past, middle, 2, 2).failed + fork_at(past, middle, 4, 2, 2).failed, alone.failed);
+  const auto search = [](const Past& of) {
+    return find_culprit(of.events, 1, [&of](std::uint64_t events, std::uint32_t first, std::uint32_t count) {
+      return fork_at(of, {events, {}}, count, 2, first);
+    });
+  };
+  const Culprit culprit = search(past);
+  EXPECT_GT(culprit.jump, 0u);
+  EXPECT_EQ(culprit.curve.back().alike, culprit.curve.back().count);
+  for (std::size_t i = 1; i < culprit.curve.size(); ++i)
     EXPECT_LT(culprit.curve[i - 1].events, culprit.curve[i].events);
-    const auto rise = [&](std::size_t at) {
-      return static_cast<int>(culprit.curve[at].alike) - static_cast<int>(culprit.curve[at - 1].alike);
-    };
-    EXPECT_LE(rise(i), rise(culprit.jump));
-  }
   // Where the curve is flat, no event may be blamed.
   Past other = past;
   other.signature = "what no future does";
-  EXPECT_EQ(find_culprit(other, few).jump, 0u);
+  EXPECT_EQ(search(other).jump, 0u);
 }
 
 // A future that is killed, or that a sanitizer ends, says nothing: it could count as one that passes.

@@ -108,11 +108,18 @@ TraceDifference difference_of(const sim::Trace& left, const sim::Trace& right) {
   const std::uint64_t from = std::max(left.skipped, right.skipped);
   const std::uint64_t end =
       std::max(left.skipped + left.records.size(), right.skipped + right.records.size());
+  std::uint64_t vouched = from;  // records
   for (std::uint64_t index = from; index < end && !difference.index; ++index) {
     const sim::TraceRecord* const a = record_at(left, index);
     const sim::TraceRecord* const b = record_at(right, index);
-    if (a != nullptr && b != nullptr && agree(*a, *b)) continue;
+    if (a != nullptr && b != nullptr && agree(*a, *b)) {
+      if (a->chain != 0 && b->chain != 0) vouched = index + 1;
+      continue;
+    }
     difference.index = index;
+    const sim::Trace& longer = a != nullptr ? left : right;
+    difference.event = sim::events_before(longer, index) + 1;
+    difference.doubted = sim::events_before(longer, vouched) + 1;
     if (a != nullptr) difference.left = *a;
     if (b != nullptr) difference.right = *b;
   }
@@ -138,9 +145,13 @@ std::string describe(const TraceDifference& difference) {
     const auto record = [](const std::optional<sim::TraceRecord>& one) {
       return one ? sim::describe(*one) : std::string("the run is over");
     };
-    text += "event " + std::to_string(*difference.index + 1) + " is the first that differs" +
+    text += "event " + std::to_string(difference.event) + " is the first that differs" +
             (difference.may_be_earlier ? ", of those that both kept" : "") + "\n";
     text += "  first:  " + record(difference.left) + "\n  second: " + record(difference.right) + "\n";
+    if (difference.doubted < difference.event) {
+      text += "  effects may differ from event " + std::to_string(difference.doubted) +
+              " on: a trace keeps their hash for every fourth\n";
+    }
     text += "why: " + difference.why + "\n";
   }
   if (!difference.verdict.empty()) text += difference.verdict + "\n";

@@ -12,8 +12,10 @@
 namespace reel::harness {
 
 struct TraceDifference {
-  std::vector<std::string> made_from;    // seed, options and overrides that differ, a line each
-  std::optional<std::uint64_t> index;    // of the first event that differs, from the start of the run
+  std::vector<std::string> made_from;  // seed, options and overrides that differ, a line each
+  std::optional<std::uint64_t> index;  // of the first record that differs, from the start of the run
+  std::uint64_t event = 0;             // that it is, or leads to, as --until and --step count
+  std::uint64_t doubted = 0;  // the first event whose effects may differ: not every chain is kept (sim::thin)
   std::optional<sim::TraceRecord> left;  // absent: that run is over by then
   std::optional<sim::TraceRecord> right;
   // Runs of which only the last events were kept may have parted before.

@@ -53,9 +53,27 @@ TEST(TraceDifference, AnotherProgramIsSuspectedWhenEveryChoiceIsTheSame) {
   EXPECT_EQ(difference.index, 400u);
   EXPECT_NE(difference.why.find("another program"), std::string::npos);
   EXPECT_NE(difference.verdict.find("the first passes, the second fails by durability"), std::string::npos);
-  EXPECT_NE(describe(difference).find("event 401 "), std::string::npos) << "as --until and --step count";
   other.options["scale"] = "2";
   EXPECT_EQ(difference_of(plain, other).why.find("another program"), std::string::npos);
+}
+
+// Faults have records, too: whoever goes to the event that is named would arrive somewhere else.
+TEST(TraceDifference, CountsEventsAsTimeTravelDoes) {
+  sim::Trace plain = recorded(2);
+  sim::thin(plain);
+  ASSERT_EQ(sim::events_before(plain, 0), 0u);
+  const std::size_t index = plain.records.size() / 8 * 4;
+  sim::Trace other = plain;
+  other.records[index].chain ^= 1;
+  const TraceDifference difference = difference_of(plain, other);
+  Simulation simulation(options_of(other).value());
+  const sim::Replayer replayer(simulation.world(), other);
+  const std::uint64_t stopped_at = simulation.run().events;
+  ASSERT_LT(stopped_at, index) << "there is no fault before it";
+  EXPECT_EQ(difference.event, stopped_at);
+  EXPECT_EQ(difference.doubted, replayer.confirmed_events() + 1);
+  EXPECT_LT(difference.doubted, difference.event);
+  EXPECT_TRUE(replayer.divergence()->text.starts_with("event " + std::to_string(stopped_at) + ": "));
 }
 
 // Of runs with other seeds and options everything differs: what they were made from has to come first.

@@ -9,6 +9,7 @@
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
 #include "io/ports/endian.h"
+#include "io/ports/hex.h"
 #include "io/real/transport.h"
 
 namespace reel::harness {
@@ -29,7 +30,30 @@ enum class Purpose : std::uint64_t { id = 1, fragment, damage };
 
 kj::Exception gone(const char* why) { return KJ_EXCEPTION(DISCONNECTED, why); }
 
+struct SegmentHead {
+  std::uint8_t flags;
+  std::uint64_t id, offset, next;
+};
+
+SegmentHead head_of_segment(std::span<const std::byte> segment) {
+  REEL_CHECK(segment.size() >= kHeadBytes);  // both ends of this network are ours
+  return {static_cast<std::uint8_t>(segment[0]), io::load<std::uint64_t>(segment.data() + 1),
+          io::load<std::uint64_t>(segment.data() + 9), io::load<std::uint64_t>(segment.data() + 17)};
+}
+
 }  // namespace
+
+std::string describe_segment(std::span<const std::byte> segment) {
+  const SegmentHead head = head_of_segment(segment);
+  const std::string stream = "RPC stream " + io::hex(head.id, 4);
+  if ((head.flags & kReset) != 0) return "resets " + stream;
+  if (const std::size_t bytes = segment.size() - kHeadBytes; bytes > 0)
+    return "bytes " + std::to_string(head.offset) + " to " + std::to_string(head.offset + bytes - 1) +
+           " of " + stream;
+  if ((head.flags & kEnds) != 0) return "ends " + stream;
+  if ((head.flags & kOpens) != 0) return "opens " + stream;
+  return "acknowledges " + std::to_string(head.next) + " bytes of " + stream;
+}
 
 // Both directions of one stream, as this end knows them. Offsets count from 0; a closed direction's end is one byte.
 struct ByteStreams::Stream {
@@ -160,11 +184,7 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> ByteStreams::dial(io::NodeId peer, io::I
 void ByteStreams::received(io::NodeId from, const io::Parcel& parcel, io::Instant now) {
   REEL_CHECK(parcel.is<io::Bytes>());
   const std::span<const std::byte> segment = parcel.get<io::Bytes>().span();
-  REEL_CHECK(segment.size() >= kHeadBytes);  // both ends of this network are ours
-  const auto flags = static_cast<std::uint8_t>(segment[0]);
-  const auto id = io::load<std::uint64_t>(segment.data() + 1);
-  const auto offset = io::load<std::uint64_t>(segment.data() + 9);
-  const auto next = io::load<std::uint64_t>(segment.data() + 17);
+  const auto [flags, id, offset, next] = head_of_segment(segment);
   auto found = streams_.find(Key(from, id));
   if ((flags & kReset) != 0) {
     if (found == streams_.end()) return;

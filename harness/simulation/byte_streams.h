@@ -25,6 +25,8 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <span>
+#include <string>
 #include <string_view>
 
 #include "io/ports/network.h"
@@ -38,6 +40,9 @@ struct ByteStreamOptions {
   std::function<bool(io::NodeId peer)> damages;   // what comes from there; may be empty: nothing
   std::function<void(std::string_view)> reached;  // coverage marks; may be empty
 };
+
+// For people: "bytes 96 to 135 of RPC stream 3fa1".
+[[nodiscard]] std::string describe_segment(std::span<const std::byte> segment);
 
 class ByteStreams {
  public:

@@ -1,0 +1,33 @@
+#include "harness/command/output_file.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <string_view>
+
+#include "harness/process/refusal.h"
+#include "sim/trace.h"
+
+namespace reel::harness {
+
+void demand_room_for(OutputKind kind, const std::string& path) {
+  if (path.empty()) return;
+  const std::string what = kind == OutputKind::trace ? "trace" : "report";
+  const std::string cannot = "cannot write the " + what + " '" + path + "': ";
+  std::error_code ignored;
+  const std::filesystem::file_status status = std::filesystem::status(path, ignored);
+  if (is_directory(status)) refuse(cannot + "it is a directory");
+  const std::filesystem::path file(path);
+  if (access((exists(status) ? file : file.parent_path() / ".").c_str(), W_OK) != 0)
+    refuse(cannot + std::strerror(errno));
+  if (!is_regular_file(status)) return;
+  const std::string_view magic = kind == OutputKind::trace ? sim::kTraceMagic : "<?xml";
+  std::string begins(magic);  // what is shorter may have been cut short
+  std::ifstream(path, std::ios::binary).read(begins.data(), static_cast<std::streamsize>(begins.size()));
+  if (begins != magic) refuse(cannot + "it exists, and is no " + what + "; name another file");
+}
+
+}  // namespace reel::harness

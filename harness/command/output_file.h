@@ -1,0 +1,15 @@
+// Files that a command is told to write: it finds out before its work that it may.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace reel::harness {
+
+enum class OutputKind : std::uint8_t { trace, junit };
+
+// Refuses (CommandError) a path that cannot be written, and a file that holds something of another kind: `--junit *.campaign` must
+// not take the work of a night. Changes nothing. An empty path is no file.
+void demand_room_for(OutputKind kind, const std::string& path);
+
+}  // namespace reel::harness
