@@ -16,7 +16,7 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/oracles.cc simulation/workloads/overload_client.cc simulation/workloads/programs.cc
             simulation/workloads/view_client.cc simulation/workloads/query_client.cc replay/recording.cc
             simulation/rolling_upgrade.cc simulation/rpc_machine.cc simulation/shape.cc replay/shrink.cc
-            simulation/simulated_machine.cc simulation/simulated_node.cc simulation/simulation.cc
+            simulation/simulated_machine.cc simulation/simulated_cluster.cc simulation/simulation.cc
             simulation/simulation_clients.cc simulation/simulation_liveness.cc
             simulation/situations.cc replay/space_time.cc replay/step_command.cc
             simulation/stopping.cc replay/time_travel.cc replay/trace_difference.cc replay/trial.cc

@@ -7,7 +7,6 @@
 #include "harness/simulation/forgetting.h"
 #include "harness/simulation/rolling_upgrade.h"
 #include "harness/simulation/rpc_machine.h"
-#include "harness/simulation/simulated_node.h"
 #include "harness/simulation/stopping.h"
 #include "harness/simulation/workloads/bank_operation.h"
 
@@ -53,9 +52,6 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   shape_.world.steady = options.cuts.steady;
   if (options.cuts.respin != 0)
     shape_.world.seed = io::keyed_hash(options.seed, {kRespin, options.cuts.respin});
-  world_ = std::make_unique<sim::World>(shape_.world);
-  world_->decisions().override_with(overrides);
-  world_->decisions().set_listener(listener);
   for (std::uint32_t node = 1; node <= shape_.nodes; ++node) voters_.push_back(NodeId(node));
   partitions_ = shape_.view_clients > 0   ? shape_.view_partitions
                 : shape_.list_clients > 0 ? kListGroup.value
@@ -64,35 +60,38 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
                 : shape_.log_clients > 0  ? 2
                                           : 1;
   total_ = partitions_ + shape_.group_partitions;
+  cluster_ = std::make_unique<SimulatedCluster>(
+      shape_.world, voters_,
+      OracleOptions{total_, shape_.node.group.log.lock_keys_max, shape_.bank_clients > 0,
+                    shape_.list_clients > 0, shape_.query_clients > 0},
+      [this](std::string_view mark) { reached(mark); });
+  world().decisions().override_with(overrides);
+  world().decisions().set_listener(listener);
   if (shape_.rare_seed != 0) rare_ = Rares::arm(shape_.rare_seed, &rare_counts_);
   shape_.node.rare = rare_;
   shape_.node.group.compactor.writer.compression = &compression_;
   if (options.priorities && options.setting != Setting::calm &&
-      world_->decisions().permille({.kind = sim::Choice::priority}, kPrioritiesPermille)) {
-    priorities_ = std::make_unique<sim::Priorities>(*world_, voters_);
+      world().decisions().permille({.kind = sim::Choice::priority}, kPrioritiesPermille)) {
+    priorities_ = std::make_unique<sim::Priorities>(world(), voters_);
   }
-  noticed_ = std::make_unique<Noticed>(world_->counters(), shape_.rare_seed != 0 || priorities_ != nullptr);
-  oracles_ = std::make_unique<Oracles>(
-      voters_,
-      OracleOptions{total_, shape_.node.group.log.lock_keys_max, shape_.bank_clients > 0,
-                    shape_.list_clients > 0, shape_.query_clients > 0},
-      [this](std::string_view mark) { reached(mark); });
+  noticed_ = std::make_unique<Noticed>(world().counters(), shape_.rare_seed != 0 || priorities_ != nullptr);
   situations_ = std::make_unique<Situations>(voters_);
-  world_->add_observer(this);
-  world_->counters().set_listener(this);
+  add_step_observer(this);
+  world().add_observer(this);
+  world().counters().set_listener(this);
   add_nodes();
   add_clients();
   add_mischief();
   for (std::uint32_t group = 1; group <= total_; ++group) ledger_.describe(group, 0, voters_);
-  ledger_.describe_disks([this](NodeId node) { return survey_disk(world_->disk(node)); });
+  ledger_.describe_disks([this](NodeId node) { return survey_disk(world().disk(node)); });
   ledger_.describe_memories([this](NodeId node) { return nobody_needs_the_memory_of(node); });
-  faults_ = std::make_unique<sim::Faults>(*world_, ledger_, draw_plan());
+  faults_ = std::make_unique<sim::Faults>(world(), ledger_, draw_plan());
   faults_->set_mischief(mischief_.get());
 }
 
 Simulation::~Simulation() {
-  world_->counters().set_listener(nullptr);
-  world_->remove_observer(this);
+  world().counters().set_listener(nullptr);
+  world().remove_observer(this);
 }
 
 RpcMachineOptions Simulation::rpc_machine(NodeId id) {
@@ -100,8 +99,8 @@ RpcMachineOptions Simulation::rpc_machine(NodeId id) {
   machine.self = id;
   machine.nodes = voters_;
   machine.serves = id.value <= voters_.size();
-  machine.versions = versions_of_life(*world_, faults_->plan(), id, machine.serves);
-  machine.streams.seed = world_->decisions().bits(key(Drawn::streams, id, world_->life(id)));
+  machine.versions = versions_of_life(world(), faults_->plan(), id, machine.serves);
+  machine.streams.seed = world().decisions().bits(key(Drawn::streams, id, world().life(id)));
   machine.streams.reached = [this](std::string_view mark) { reached(mark); };
   // Between replicas everything that matters is under a checksum of theirs; a client's calls are not, but for their data.
   if (machine.serves && options_.setting != Setting::calm) {
@@ -119,7 +118,7 @@ void Simulation::add_nodes() {
     shape_.node.group.machine = [this](std::uint32_t partition) {
       return std::make_unique<SimulatedMachine>(
           [this, group = GroupId(partition + 1)](const SimulatedMachine& machine) {
-            oracles_->saves(group, machine);
+            oracles().saves(group, machine);
           });
     };
   }
@@ -129,21 +128,19 @@ void Simulation::add_nodes() {
     node.options = shape_.node;
     node.groups = groups;
     node.clock_offset = {static_cast<std::int64_t>(
-        world_->decisions().range(key(Drawn::clock_offset, id), 0, 1'000'000'000'000))};
-    node.entropy = [this, id] { return world_->decisions().bits(key(Drawn::entropy, id, world_->life(id))); };
+        world().decisions().range(key(Drawn::clock_offset, id), 0, 1'000'000'000'000))};
+    node.entropy = [this, id] { return world().decisions().bits(key(Drawn::entropy, id, world().life(id))); };
     node.between = between_;
     if (shape_.rpc) node.rpc = [this, id] { return rpc_machine(id); };
-    node.observer = this;
     node.halted = [this, id](const node::Stop& stop) { stopped(id, stop); };
-    node.boots = [this, node] {
-      if (without_disk_.erase(node.id) == 0) return;
-      sim::Disk& disk = world_->disk(node.id);
+    node.boots = [this, id] {
+      if (without_disk_.erase(id) == 0) return;
+      sim::Disk& disk = world().disk(id);
       if (belongs_elsewhere(disk)) return;
       disk.replace();
-      make_disk_anew(*world_, node);
+      cluster_->make_disk_anew(id);
     };
-    node.born = [this, id](node::Driver* driver) { drivers_[id] = driver; };
-    add_simulated_node(*world_, node);
+    cluster_->add_node(node);
   }
 }
 
@@ -155,19 +152,17 @@ void Simulation::add_mischief() {
   options.writes = shape_.view_clients == 0;
   options.call_bytes_max = shape_.node.group.call_bytes_max;
   options.spare_histories = [this] { return spare_histories(); };
-  mischief_ = std::make_unique<ClusterMischief>(*world_, options, [this](NodeId id) {
-    const auto it = drivers_.find(id);
-    return it == drivers_.end() || !world_->running(id) ? nullptr : it->second;
-  });
-  oracles_->forbid(kGarbageSession);
-  world_->boot(options.self);
-  world_->boot(options.powerless);
+  mischief_ =
+      std::make_unique<ClusterMischief>(world(), options, [this](NodeId id) { return cluster_->driver(id); });
+  oracles().forbid(kGarbageSession);
+  world().boot(options.self);
+  world().boot(options.powerless);
 }
 
 // Partitions that no client reads from where it likes. What a reader group has not read is kept, once there is such a group.
 std::vector<GroupId> Simulation::spare_histories() const {
   std::vector<GroupId> spare;
-  const bool group_is_to_come = shape_.group_members > 0 && oracles_->group_done_with(GroupId(1)) == TxnId();
+  const bool group_is_to_come = shape_.group_members > 0 && oracles().group_done_with(GroupId(1)) == TxnId();
   if (shape_.view_clients > 0 || group_is_to_come) return spare;
   std::set<GroupId> read;
   for (const auto& reader : reader_memories_) read.insert(reader->group);
@@ -219,14 +214,9 @@ sim::FaultPlan Simulation::draw_plan() {
     plan.kind_permille = options_.faults ? 1000 : 750;
     plan.intensity = 2;
   }
-  sim::FaultPlan drawn = sim::FaultPlan::draw(world_->decisions(), plan);
+  sim::FaultPlan drawn = sim::FaultPlan::draw(world().decisions(), plan);
   quiet_ = drawn.programs.empty() && is_gentle();
   return drawn;
-}
-
-const node::Driver* Simulation::driver(NodeId id) const {
-  const auto it = drivers_.find(id);
-  return it == drivers_.end() || !world_->running(id) ? nullptr : it->second;
 }
 
 bool Simulation::nobody_needs_the_memory_of(NodeId node) const {
@@ -241,35 +231,32 @@ bool Simulation::nobody_needs_the_memory_of(NodeId node) const {
 
 void Simulation::on_event(const sim::EventRecord& record) {
   if (record.kind == sim::EventKind::boot && record.machine.value <= voters_.size()) {
-    const sim::Disk& disk = world_->disk(record.machine);
+    const sim::Disk& disk = world().disk(record.machine);
     const bool forgot = disk.in_this_life(sim::FaultKind::disk_lying_sync) ||
                         disk.in_this_life(sim::FaultKind::disk_old_copy);
-    if (forgot) oracles_->forgot(record.machine);
+    if (forgot) oracles().forgot(record.machine);
   }
-  if (record.kind == sim::EventKind::crash) oracles_->crashed(record.machine);
   if (record.kind == sim::EventKind::crash && record.machine.value <= voters_.size()) {
     situations_->down(record.machine, record.time);
   }
-  const sim::NetworkCounters& network = world_->network().counters();
+  const sim::NetworkCounters& network = world().network().counters();
   for (; refused_ < network.refused; ++refused_) reached("wire.refused");
   for (; pieced_ < network.pieced; ++pieced_) reached("wire.frame_in_pieces");
-  check();
+  cluster_->check();
 }
 
 void Simulation::on_firing(sim::FaultKind kind, std::uint32_t machine) {
-  noticed_->fired(kind, world_->time());
-  situations_->struck(kind, world_->id_of(machine), world_->time());
+  noticed_->fired(kind, world().time());
+  situations_->struck(kind, world().id_of(machine), world().time());
 }
 
-void Simulation::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
+void Simulation::on_step(const node::Node& node, const io::Now&, const node::Event&,
                          const node::Effects& effects) {
-  oracles_->on_step(node, now, event, effects);
   for (const node::Note& note : effects.notes) {
     const auto moment = moment_of(node, note);
     if (moment) faults_->moment(number_of(*moment), node.stamp().node);
   }
-  situations_->on_step(node, world_->time());
-  for (node::StepObserver* const observer : step_observers_) observer->on_step(node, now, event, effects);
+  situations_->on_step(node, world().time());
 }
 
 // A node that its disk failed says so and stops. Some who run one do what it advises, and it gets another directory. Others start it
@@ -277,16 +264,16 @@ void Simulation::on_step(const node::Node& node, const io::Now& now, const node:
 void Simulation::stopped(NodeId node, const node::Stop& stop) {
   const char* const verdict = verdict_of_stop(stop.why);
   reached(verdict);
-  const sim::Disk& disk = world_->disk(node);
+  const sim::Disk& disk = world().disk(node);
   if (!explains(disk, verdict)) {
-    return oracles_->complain("node-halted", "node " + std::to_string(node.value) + " stopped: " + stop.why);
+    return oracles().complain("node-halted", "node " + std::to_string(node.value) + " stopped: " + stop.why);
   }
   sim::CrashOrder order;
   // What it held is lost then, also if only a read had gone wrong; so the core that heals is left alone.
   const bool is_advised =
       stop.code == node::StopCode::no_directory || (!faults_->healed() && stop.code != node::StopCode::other);
   if (is_advised && !belongs_elsewhere(disk) &&
-      world_->decisions().below(key(Drawn::new_disk, node, 0), 4) > 0 &&
+      world().decisions().below(key(Drawn::new_disk, node, 0), 4) > 0 &&
       ledger_.grant({node, sim::LossClass::damage, sim::FaultKind::disk_wiped})) {
     without_disk_.insert(node);
     order.disk.power = true;
@@ -295,21 +282,21 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
   if (may_start && (!faults_->healed() || std::find(core_.begin(), core_.end(), node) != core_.end())) {
     const auto mean = static_cast<std::uint64_t>(kRestartMean.ns);
     const std::uint64_t after =
-        world_->decisions().exponential(key(Drawn::restart, node, world_->life(node)), mean);
+        world().decisions().exponential(key(Drawn::restart, node, world().life(node)), mean);
     order.restart_after = io::milliseconds(1) + io::nanoseconds(static_cast<std::int64_t>(after));
   }
-  world_->crash(node, order);
+  world().crash(node, order);
 }
 
 void Simulation::reached(std::string_view mark) {
-  if (mark == "node.hands_over" || mark == "group.transfer_ordered") handed_over_ = world_->time();
-  noticed_->marked(mark, world_->time(), is_deliberate(mark));
+  if (mark == "node.hands_over" || mark == "group.transfer_ordered") handed_over_ = world().time();
+  noticed_->marked(mark, world().time(), is_deliberate(mark));
   // Here every peer and every client is a correct one, and checksums stand between them.
   const bool garbage =
-      mark == "node.refused_call" && world_->counters()[sim::FaultKind::client_garbage].fired > 0;
+      mark == "node.refused_call" && world().counters()[sim::FaultKind::client_garbage].fired > 0;
   if (mark == "raft.malformed_message" || mark == "node.refused_message" ||
       mark == "wire.beyond_the_version" || (mark == "node.refused_call" && !garbage)) {
-    oracles_->complain("protocol",
+    oracles().complain("protocol",
                        "a node was sent what no correct peer or client sends (" + std::string(mark) + ")");
   }
 }
@@ -326,36 +313,31 @@ bool Simulation::is_deliberate(std::string_view mark) const {
            shape_.view_clients > 0;
   }
   if (mark == "node.drops_history") return shape_.group_retention;
-  const bool moved = handed_over_ >= world_->time() - kHandoverShows;
+  const bool moved = handed_over_ >= world().time() - kHandoverShows;
   return moved && (mark == "client.leader_changed" || mark == "raft.append_of_a_past_term");
-}
-
-void Simulation::check() {
-  const auto& violation = oracles_->violation();
-  if (violation && !world_->failed()) world_->fail(violation->oracle, violation->oracle, violation->sentence);
 }
 
 // ---- the run ------------------------------------------------------------------------------------------------------
 
 RunReport Simulation::run() {
-  for (const NodeId id : voters_) world_->boot(id);
+  for (const NodeId id : voters_) world().boot(id);
   for (const NodeId id : clients_) {
-    if (takes_part(id)) world_->boot(id, kClientsWait);
+    if (takes_part(id)) world().boot(id, kClientsWait);
   }
   faults_->start();
-  if (priorities_) world_->at(io::Instant{kQuietStart.ns}, [this] { priorities_->start(); });
+  if (priorities_) world().at(io::Instant{kQuietStart.ns}, [this] { priorities_->start(); });
   storm();
   if (!over()) heal_and_settle();
   if (!over()) judge();
   RunReport report;
   report.seed = options_.seed;
-  report.failure = world_->failure();
-  report.chain = world_->chain();
-  report.events = world_->events();
-  report.simulated_ns = world_->time().ns;
-  report.commits = oracles_->acknowledged_total();
-  report.elections = oracles_->consensus().elections;
-  report.faults += world_->counters();
+  report.failure = world().failure();
+  report.chain = world().chain();
+  report.events = world().events();
+  report.simulated_ns = world().time().ns;
+  report.commits = oracles().acknowledged_total();
+  report.elections = oracles().consensus().elections;
+  report.faults += world().counters();
   report.marks = noticed_->marks();
   for (std::size_t place = 0; place < kRares; ++place) {
     if (rare_counts_[place] > 0)
@@ -370,13 +352,13 @@ RunReport Simulation::run() {
 // As World::run_until, with whoever looks on between two events.
 void Simulation::advance(io::Instant until) {
   if (between_events_) {
-    while (!over() && world_->next_time() <= until) {
-      world_->step();
+    while (!over() && world().next_time() <= until) {
+      world().step();
       stopped_ = !between_events_();
     }
     if (stopped_) return;
   }
-  world_->run_until(until);
+  world().run_until(until);
 }
 
 void Simulation::storm() {
@@ -387,7 +369,7 @@ void Simulation::storm() {
   std::uint64_t before = 0;
   for (; second <= limit && !over(); second = second + io::seconds(1)) {
     advance(second);
-    const std::uint64_t answered = oracles_->acknowledged_total();
+    const std::uint64_t answered = oracles().acknowledged_total();
     if (second > io::Instant{kQuietStart.ns} + kWarm) answered_by_second_.push_back(answered - before);
     before = answered;
   }
@@ -409,23 +391,23 @@ void Simulation::end_load() {
     loads.push_back({NodeId(kFirstClient + i), load.greedy, memory.submitted.value,
                      memory.answered.value + memory.answered_beyond.size(), load.calls, load.refused});
   }
-  if (quiet_ && options_.workload == Workload::overload) oracles_->bore_load(loads, answered_by_second_);
-  check();
+  if (quiet_ && options_.workload == Workload::overload) oracles().bore_load(loads, answered_by_second_);
+  cluster_->check();
 }
 
 bool Simulation::over() const {
-  return stopped_ || world_->failed() || (stop_at_ && *stop_at_ <= world_->time());
+  return stopped_ || world().failed() || (stop_at_ && *stop_at_ <= world().time());
 }
 
 void Simulation::judge() {
-  oracles_->finish(settled_ ? std::span<const NodeId>(core_) : std::span<const NodeId>());
+  oracles().finish(settled_ ? std::span<const NodeId>(core_) : std::span<const NodeId>());
   if (!log_memories_.empty()) {
     const LogVerdict verdict = judge_log_histories(log_memories_);
-    if (!verdict.legal) oracles_->complain("linearizability", verdict.text);
-    if (!verdict.known) noticed_->marked(kUndecidedMark, world_->time());
+    if (!verdict.legal) oracles().complain("linearizability", verdict.text);
+    if (!verdict.known) noticed_->marked(kUndecidedMark, world().time());
   }
   judge_transactions();
-  check();
+  cluster_->check();
 }
 
 // Each of them from what its clients saw, and nothing else.
@@ -435,7 +417,7 @@ void Simulation::judge_transactions() {
   for (const auto& memory : bank_memories_) bank.push_back(&memory->history);
   for (const auto& histories : {lists, bank}) {
     const auto wrong = judge_histories(histories);
-    if (wrong) oracles_->complain("strict-serializability", *wrong);
+    if (wrong) oracles().complain("strict-serializability", *wrong);
   }
 }
 

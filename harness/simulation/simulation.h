@@ -16,8 +16,8 @@
 #include "harness/simulation/mischief.h"
 #include "harness/simulation/moments.h"
 #include "harness/simulation/noticed.h"
-#include "harness/simulation/oracles.h"
 #include "harness/simulation/shape.h"
+#include "harness/simulation/simulated_cluster.h"
 #include "harness/simulation/situations.h"
 #include "harness/simulation/workloads/bank_client.h"
 #include "harness/simulation/workloads/group_client.h"
@@ -70,12 +70,12 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   // The whole run. Once.
   RunReport run();
 
-  sim::World& world() { return *world_; }
+  sim::World& world() const { return cluster_->world(); }
   const Shape& shape() const { return shape_; }
   // Those that are created while it runs included.
   std::uint32_t partitions() const { return total_; }
   // The replica's driver, or nullptr while it is down.
-  const node::Driver* driver(NodeId id) const;
+  const node::Driver* driver(NodeId id) const { return cluster_->driver(id); }
   // Stops the run before it goes beyond this time (time travel); run() then reports what there is.
   void stop_at(io::Instant time) { stop_at_ = time; }
   // Called after every entry of the world's queue, outside of every host: may look at everything, and fork(2). False: the
@@ -83,8 +83,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   using BetweenEvents = std::function<bool()>;
   void between_events(BetweenEvents function) { between_events_ = std::move(function); }
   // What is to be held beside the oracles' own view: hears of every step of every replica. Outlives the run.
-  void add_step_observer(node::StepObserver* observer) { step_observers_.push_back(observer); }
-  void remove_step_observer(node::StepObserver* observer) { std::erase(step_observers_, observer); }
+  void add_step_observer(node::StepObserver* observer) { cluster_->add_step_observer(observer); }
+  void remove_step_observer(node::StepObserver* observer) { cluster_->remove_step_observer(observer); }
   const sim::FaultPlan& plan() const { return faults_->plan(); }
   const std::vector<NodeId>& replicas() const { return voters_; }
   const std::vector<NodeId>& clients() const { return clients_; }
@@ -108,6 +108,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
             counter};
   }
 
+  Oracles& oracles() const { return cluster_->oracles(); }
   void on_event(const sim::EventRecord& record) override;
   void on_firing(sim::FaultKind kind, std::uint32_t machine) override;
   void on_step(const node::Node& node, const io::Now& now, const node::Event& event,
@@ -145,7 +146,6 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void reached(std::string_view mark);
   // No fault has to be behind this mark: what the run itself does on purpose reaches it.
   bool is_deliberate(std::string_view mark) const;
-  void check();
   sim::FaultPlan draw_plan();
 
   // simulation_liveness.cc
@@ -178,21 +178,19 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   SimulationOptions options_;
   Between between_;
   segments::CompressionContext compression_{256u << 10};  // of all nodes
-  std::unique_ptr<sim::World> world_;
+  std::unique_ptr<SimulatedCluster> cluster_;
   Shape shape_;
   std::vector<NodeId> voters_;
   std::uint32_t partitions_ = 1;                 // from the start
   std::uint32_t total_ = 1;                      // with those that the operator creates
   std::unique_ptr<sim::Priorities> priorities_;  // nullptr: no node lives behind the others
   std::unique_ptr<Noticed> noticed_;
-  std::unique_ptr<Oracles> oracles_;
   std::unique_ptr<Situations> situations_;
   sim::Ledger ledger_;
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;
   std::vector<NodeId> clients_;
   std::vector<NodeId> core_;
-  std::map<NodeId, node::Driver*> drivers_;
   std::set<NodeId> without_disk_;  // whoever runs them makes them a new one before they start again
   std::vector<std::unique_ptr<AppendMemory>> append_memories_;
   std::vector<std::unique_ptr<OverloadMemory>> overload_memories_;  // by client; nullptr: no such client
@@ -224,9 +222,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool operator_takes_part_ = false;
   std::optional<io::Instant> stop_at_;
   BetweenEvents between_events_;
-  bool stopped_ = false;  // by between_events_
-  bool settled_ = false;  // the core answered everything, and agrees
-  std::vector<node::StepObserver*> step_observers_;
+  bool stopped_ = false;                // by between_events_
+  bool settled_ = false;                // the core answered everything, and agrees
   std::uint64_t refused_ = 0;           // of the parcels that a codec refused, those that were told
   std::uint64_t pieced_ = 0;            // likewise, of frames that came in pieces
   io::Instant handed_over_{INT64_MIN};  // a node, to spread the load

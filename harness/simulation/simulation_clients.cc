@@ -32,7 +32,7 @@ void Simulation::add_appenders() {
     plan.appender.outstanding_max = client.outstanding_max;
     plan.appender.call_transactions_max = client.call_transactions_max;
     plan.appender.calls_in_flight_max = client.calls_in_flight_max;
-    plan.appender.seed = world_->decisions().bits(key(Drawn::client_seed, id));
+    plan.appender.seed = world().decisions().bits(key(Drawn::client_seed, id));
     plan.burst = client.burst;
     plan.think_mean = client.think_mean;
     plan.bytes_max = client.bytes_max;
@@ -41,19 +41,19 @@ void Simulation::add_appenders() {
     AppendMemory& memory = *append_memories_.back();
     if (takes_part(id))
       memory.total = client.kind == ClientKind::counted ? capped(client.total) : client.total;
-    memory.session = {world_->decisions().bits(key(Drawn::session, id, 0)),
-                      world_->decisions().bits(key(Drawn::session, id, 1))};
+    memory.session = {world().decisions().bits(key(Drawn::session, id, 0)),
+                      world().decisions().bits(key(Drawn::session, id, 1))};
     overload_memories_.push_back(client.kind == ClientKind::counted ? nullptr
                                                                     : std::make_unique<OverloadMemory>());
     if (OverloadMemory* load = overload_memories_.back().get()) {
       load->greedy = client.kind == ClientKind::greedy;
       add_client(id, [this, id, plan, &memory, load](io::Ports& ports) {
-        return make_overload_client(ports, id, plan, quiet_, memory, *load, *oracles_, world_->decisions());
+        return make_overload_client(ports, id, plan, quiet_, memory, *load, oracles(), world().decisions());
       });
       continue;
     }
     add_client(id, [this, id, plan, &memory](io::Ports& ports) -> std::unique_ptr<io::Host> {
-      return std::make_unique<AppendProgram>(ports, id, plan, memory, *oracles_, world_->decisions());
+      return std::make_unique<AppendProgram>(ports, id, plan, memory, oracles(), world().decisions());
     });
   }
 }
@@ -79,12 +79,12 @@ void Simulation::add_readers() {
           static_cast<std::uint64_t>(shape_.world.wall_epoch_ns + kQuietStart.ns + reader.from_time->ns);
     }
     plan.looks_up = reader.looks_up;
-    plan.reader.seed = world_->decisions().bits(key(Drawn::client_seed, id));
+    plan.reader.seed = world().decisions().bits(key(Drawn::client_seed, id));
     reader_memories_.push_back(
         std::make_unique<ReaderMemory>(ReaderMemory{plan.reader.group, TxnId(), takes_part(id)}));
     TxnId& position = reader_memories_.back()->position;
     add_client(id, [this, id, plan, &position](io::Ports& ports) -> std::unique_ptr<io::Host> {
-      return std::make_unique<FeedProgram>(ports, id, plan, position, *oracles_);
+      return std::make_unique<FeedProgram>(ports, id, plan, position, oracles());
     });
   }
 }
@@ -99,12 +99,12 @@ void Simulation::add_log_clients() {
     plan.operations = static_cast<std::uint32_t>(capped(shape_.log_operations));
     plan.think_mean = shape_.storm / (2 * static_cast<std::int64_t>(shape_.log_operations));
     plan.seed = options_.seed;
-    plan.clock = [this] { return static_cast<std::uint64_t>(world_->time().ns); };
+    plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
     log_memories_.push_back(std::make_unique<LogClientMemory>());
     LogClientMemory& memory = *log_memories_.back();
     if (!takes_part(plan.self)) memory.lost = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
-      return make_log_client(ports, plan, memory, *oracles_, world_->decisions());
+      return make_log_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
 }
@@ -127,7 +127,7 @@ void Simulation::add_lock_clients() {
     LockClientMemory& memory = *lock_memories_.back();
     if (!takes_part(plan.self)) memory.lost = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
-      return make_lock_client(ports, plan, memory, *oracles_, world_->decisions());
+      return make_lock_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
 }
@@ -143,9 +143,9 @@ void Simulation::add_bank_clients() {
     plan.outstanding = shape_.bank_outstanding;
     plan.impatient = options_.setting != Setting::calm;
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.bank_operations));
-    plan.seed = world_->decisions().bits(key(Drawn::client_seed, plan.self));
-    plan.clock = [this] { return static_cast<std::uint64_t>(world_->time().ns); };
-    plan.woke_at = [this, self = plan.self] { return world_->woke_at(self); };
+    plan.seed = world().decisions().bits(key(Drawn::client_seed, plan.self));
+    plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
+    plan.woke_at = [this, self = plan.self] { return world().woke_at(self); };
     plan.reader = shape_.client.reader;
     plan.submitter = shape_.client.submitter;
     plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
@@ -153,7 +153,7 @@ void Simulation::add_bank_clients() {
     BankMemory& memory = *bank_memories_.back();
     if (!takes_part(plan.self)) memory.lost = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
-      return make_bank_client(ports, plan, memory, *oracles_, world_->decisions());
+      return make_bank_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
 }
@@ -169,8 +169,8 @@ void Simulation::add_list_clients() {
     plan.outstanding = shape_.list_outstanding;
     plan.impatient = options_.setting != Setting::calm;
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.list_operations));
-    plan.seed = world_->decisions().bits(key(Drawn::client_seed, plan.self));
-    plan.clock = [this] { return static_cast<std::uint64_t>(world_->time().ns); };
+    plan.seed = world().decisions().bits(key(Drawn::client_seed, plan.self));
+    plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
     plan.reader = shape_.client.reader;
     plan.submitter = shape_.client.submitter;
     plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
@@ -178,7 +178,7 @@ void Simulation::add_list_clients() {
     ListMemory& memory = *list_memories_.back();
     if (!takes_part(plan.self)) memory.lost = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
-      return make_list_client(ports, plan, memory, *oracles_, world_->decisions());
+      return make_list_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
 }
@@ -200,7 +200,7 @@ void Simulation::add_group_clients() {
     member_memories_.push_back(std::make_unique<MemberMemory>());
     MemberMemory& memory = *member_memories_.back();
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
-      return make_group_member(ports, plan, memory, *oracles_, world_->decisions());
+      return make_group_member(ports, plan, memory, oracles(), world().decisions());
     });
   }
   OperatorPlan plan;
@@ -212,13 +212,13 @@ void Simulation::add_group_clients() {
   plan.transactions = static_cast<std::uint32_t>(capped(shape_.group_transactions));
   plan.limits_history = shape_.group_retention;
   plan.think_mean = shape_.storm / (2 * static_cast<std::int64_t>(shape_.group_partitions + 1));
-  plan.seed = world_->decisions().bits(key(Drawn::client_seed, plan.self));
+  plan.seed = world().decisions().bits(key(Drawn::client_seed, plan.self));
   operator_memory_ = std::make_unique<OperatorMemory>();
   operator_takes_part_ = takes_part(plan.self);
   add_client(
       plan.self,
       [this, plan](io::Ports& ports) {
-        return make_operator(ports, plan, *operator_memory_, *oracles_, world_->decisions());
+        return make_operator(ports, plan, *operator_memory_, oracles(), world().decisions());
       },
       io::Rights::admin);
 }
@@ -236,13 +236,13 @@ void Simulation::add_view_clients() {
     plan.client = shape_.client;
     plan.client.rare = rare_.of({plan.self.value});
     plan.troubled = options_.setting != Setting::calm;
-    plan.woke_at = [this, self = plan.self] { return world_->woke_at(self); };
+    plan.woke_at = [this, self = plan.self] { return world().woke_at(self); };
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.view_operations));
     view_memories_.push_back(std::make_unique<ViewMemory>());
     ViewMemory& memory = *view_memories_.back();
     if (!takes_part(plan.self)) memory.lost = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
-      return make_view_client(ports, plan, memory, view_truth_, *oracles_, world_->decisions());
+      return make_view_client(ports, plan, memory, view_truth_, oracles(), world().decisions());
     });
   }
 }
@@ -260,14 +260,14 @@ void Simulation::add_query_clients() {
     QueryMemory& memory = *query_memories_.back();
     if (!takes_part(plan.self)) memory.lost = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
-      return make_query_client(ports, plan, memory, *oracles_, world_->decisions());
+      return make_query_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
 }
 
 std::vector<NodeId> Simulation::nodes_from_anywhere(NodeId client) {
   std::vector<NodeId> nodes = voters_;
-  const std::uint64_t first = world_->decisions().below(key(Drawn::client_nodes, client), nodes.size());
+  const std::uint64_t first = world().decisions().below(key(Drawn::client_nodes, client), nodes.size());
   std::rotate(nodes.begin(), nodes.begin() + static_cast<std::ptrdiff_t>(first), nodes.end());
   return nodes;
 }
@@ -288,7 +288,7 @@ void Simulation::add_client(NodeId id, sim::HostFactory factory, io::Rights more
       return around;
     };
   }
-  world_->add(machine);
+  world().add(machine);
   clients_.push_back(id);
 }
 

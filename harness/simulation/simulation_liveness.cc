@@ -18,15 +18,15 @@ constexpr io::Duration kSettleUnbounded = io::seconds(10);
 // As World::run_while.
 template <class Predicate>
 bool Simulation::advance_while(const Predicate& keep_going, io::Instant limit) {
-  if (!between_events_) return world_->run_while(keep_going, limit);
-  while (!over() && world_->next_time() <= limit) {
+  if (!between_events_) return world().run_while(keep_going, limit);
+  while (!over() && world().next_time() <= limit) {
     if (!keep_going()) return true;
-    world_->step();
+    world().step();
     stopped_ = !between_events_();
   }
   if (stopped_) return false;
-  world_->run_until(limit);
-  return !world_->failed() && !keep_going();
+  world().run_until(limit);
+  return !world().failed() && !keep_going();
 }
 
 // The operator has created and filled its partitions.
@@ -75,7 +75,7 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
     for (std::uint32_t id_of_group = 1; id_of_group <= there; ++id_of_group) {
       const node::Group* group = replica->node().group(GroupId(id_of_group));
       if (group == nullptr) return Laggard{"a node lacks a partition", id, GroupId(id_of_group)};
-      if (group->state().applied() < oracles_->committed(group->id()))
+      if (group->state().applied() < oracles().committed(group->id()))
         return Laggard{"a replica is behind", id, group->id()};
       for (const raft::Fault& fault : group->core().faults()) {  // whatever can heal has healed
         if (is_whole_in_core(group->id(), group->core().at(fault.index)->id()))
@@ -92,7 +92,7 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
       return Laggard{"a reader is behind", {}, reader->group};
   }
   for (std::uint32_t group = 1; group <= total_ && group_is_read_; ++group) {
-    const TxnId next = oracles_->group_done_with(GroupId(group));
+    const TxnId next = oracles().group_done_with(GroupId(group));
     if (next < high_water[group - 1] && !is_lost_in_core(GroupId(group), next))
       return Laggard{"the reader group is behind", {}, GroupId(group)};
   }
@@ -150,7 +150,7 @@ bool Simulation::history_may_heal(NodeId node, GroupId group) const {
 
 void Simulation::heal_and_settle() {
   // In a calm run nothing breaks, not even for good.
-  core_ = options_.setting == Setting::calm ? voters_ : ledger_.pick_core(world_->decisions(), voters_);
+  core_ = options_.setting == Setting::calm ? voters_ : ledger_.pick_core(world().decisions(), voters_);
   noticed_->storm_is_over();
   if (priorities_) priorities_->end();
   std::vector<NodeId> healed = core_;
@@ -159,7 +159,7 @@ void Simulation::heal_and_settle() {
   }
   faults_->heal(healed);
   const bool bounded = options_.mode == Mode::bounded;
-  const io::Instant bound = world_->time() + (bounded ? kSettleMax * options_.scale : kSettleUnbounded);
+  const io::Instant bound = world().time() + (bounded ? kSettleMax * options_.scale : kSettleUnbounded);
   const io::Instant limit = std::min(bound, stop_at_.value_or(bound));
   const auto waiting = [this] { return !clients_done() || first_laggard(); };
   bool done = advance_while(waiting, limit);
@@ -174,10 +174,10 @@ void Simulation::heal_and_settle() {
   settled_ = done;
   // Crashes alone leave nothing that all voters together could not decide.
   if (!done && !over() && something_was_destroyed() && waits_for_the_silent()) {
-    noticed_->marked("harness.a_group_waits_for_an_operator", world_->time());
+    noticed_->marked("harness.a_group_waits_for_an_operator", world().time());
     return;
   }
-  if (!done && !over() && bounded) world_->fail("liveness", "liveness", who_waits());
+  if (!done && !over() && bounded) world().fail("liveness", "liveness", who_waits());
 }
 
 bool Simulation::something_was_destroyed() const {
@@ -231,7 +231,7 @@ bool Simulation::is_ruled_out_by_core(GroupId group, EntryId entry) const {
 // An operator brings back everybody who is not lost.
 template <class Predicate>
 bool Simulation::widen_core(std::vector<NodeId> healed, const Predicate& waiting) {
-  noticed_->marked("harness.a_group_waits_for_the_silent", world_->time());
+  noticed_->marked("harness.a_group_waits_for_the_silent", world().time());
   for (const NodeId voter : voters_) {
     if (ledger_.lost(voter) || std::find(core_.begin(), core_.end(), voter) != core_.end()) continue;
     core_.push_back(voter);
@@ -239,7 +239,7 @@ bool Simulation::widen_core(std::vector<NodeId> healed, const Predicate& waiting
   }
   std::sort(core_.begin(), core_.end());
   faults_->widen(healed);
-  const io::Instant bound = world_->time() + kSettleMax * options_.scale;
+  const io::Instant bound = world().time() + kSettleMax * options_.scale;
   return advance_while(waiting, std::min(bound, stop_at_.value_or(bound)));
 }
 
@@ -285,7 +285,7 @@ std::string Simulation::reader_positions(GroupId group) const {
   std::string text =
       "; group " + std::to_string(group.value) + " has " + std::to_string(end.value) + " transactions";
   if (group_is_read_)
-    text += ", the reader group is done with " + std::to_string(oracles_->group_done_with(group).value);
+    text += ", the reader group is done with " + std::to_string(oracles().group_done_with(group).value);
   for (const auto& reader : reader_memories_) {
     if (reader->takes_part && reader->group == group)
       text += ", a reader is at " + std::to_string(reader->position.value);

@@ -5,8 +5,7 @@
 #include <set>
 
 #include "harness/disk/provision.h"
-#include "harness/simulation/oracles.h"
-#include "harness/simulation/simulated_node.h"
+#include "harness/simulation/simulated_cluster.h"
 #include "harness/simulation/workloads/insistent_caller.h"
 #include "io/wire/codec.h"
 #include "node/log/record.h"
@@ -88,9 +87,8 @@ sim::FaultKind kind_of(DiskError error) {
 struct Cluster::World {
   explicit World(const ClusterOptions& wanted)
       : options(wanted),
-        world(sim::WorldOptions{.seed = wanted.seed}),
         voters(voters_of(wanted.nodes + wanted.joining)),
-        oracles(voters_of(wanted.nodes),
+        cluster({.seed = wanted.seed}, voters_of(wanted.nodes),
                 {.partitions = kPartitionsMax, .lock_keys_max = log::LogOptions{}.lock_keys_max},
                 [this](std::string_view mark) { ++seen[std::string(mark)]; }) {}
 
@@ -113,19 +111,13 @@ struct Cluster::World {
     }
     return groups;
   }
-  void check() {
-    if (oracles.violation() && !world.failed()) {
-      world.fail(oracles.violation()->oracle, oracles.violation()->oracle, oracles.violation()->sentence);
-    }
-  }
 
   std::map<std::string, std::uint64_t, std::less<>> seen;  // marks
 
   // nullptr: it is down, or has none such.
   const node::Group* group_at(std::uint64_t node, std::uint32_t partition) const {
-    const auto found = drivers.find(NodeId(node));
-    if (found == drivers.end() || !world.running(NodeId(node))) return nullptr;
-    return found->second->node().group(group_of(partition));
+    const node::Driver* driver = cluster.driver(NodeId(node));
+    return driver == nullptr ? nullptr : driver->node().group(group_of(partition));
   }
 
   // What a session is opened with that is drawn now, or it could be one that was dropped.
@@ -155,11 +147,10 @@ struct Cluster::World {
   }
 
   ClusterOptions options;
-  sim::World world;
   std::vector<NodeId> voters;
-  harness::Oracles oracles;
-  std::map<NodeId, node::Driver*> drivers;
-  std::vector<harness::SimulatedNode> nodes;
+  harness::SimulatedCluster cluster;
+  sim::World& world = cluster.world();
+  harness::Oracles& oracles = cluster.oracles();
   std::set<NodeId> damaged;  // their disks, by the test: they may stop
   std::map<NodeId, std::string> stopped;
   std::uint64_t clients = 0;
@@ -357,7 +348,6 @@ Cluster::Cluster(const ClusterOptions& options) : world_(std::make_unique<World>
   if (options.journal_bytes) node.options.journal_bytes_max = *options.journal_bytes;
   node.options.journal.hard_state_pages = 1;
   node.options.journal.manifest_pages = 1;
-  node.observer = &world.oracles;
   for (const NodeId id : world.voters) {
     node.id = id;
     node.groups = world.groups_of(id);
@@ -369,9 +359,7 @@ Cluster::Cluster(const ClusterOptions& options) : world_(std::make_unique<World>
       if (world.damaged.contains(id)) return;
       world.oracles.complain("node-halted", "node " + std::to_string(id.value) + " stopped: " + stop.why);
     };
-    node.born = [&world, id](node::Driver* driver) { world.drivers[id] = driver; };
-    harness::add_simulated_node(world.world, node);
-    world.nodes.push_back(node);
+    world.cluster.add_node(node);
     world.world.boot(id);
   }
 }
@@ -402,12 +390,10 @@ void Cluster::start(Program program) {
 
 bool Cluster::run(io::Duration limit) {
   World& world = *world_;
-  const bool ended = world.world.run_while(
-      [&world] {
-        world.check();
-        return world.running > 0;
-      },
-      world.world.time() + limit);
+  const bool ended =
+      world.world.run_while([&world] { return world.running > 0; }, world.world.time() + limit);
+  world.oracles.finish({});  // as at the end of a random run that has not settled
+  world.cluster.check();
   return ended && !world.world.failed();
 }
 
@@ -416,10 +402,7 @@ bool Cluster::run(Program program, io::Duration limit) {
   return run(limit);
 }
 
-void Cluster::run_for(io::Duration span) {
-  world_->world.run_for(span);
-  world_->check();
-}
+void Cluster::run_for(io::Duration span) { world_->world.run_for(span); }
 
 std::uint32_t Cluster::leader(std::uint32_t partition) const {
   Term newest;
@@ -484,7 +467,6 @@ std::uint64_t Cluster::seen(std::string_view mark) const {
 void Cluster::crash(std::uint32_t node, bool power) {
   sim::CrashOrder order;
   order.disk.power = order.disk.loss = power;
-  world_->oracles.crashed(NodeId(node));
   world_->world.crash(NodeId(node), order);
 }
 
@@ -496,7 +478,7 @@ void Cluster::restart(std::uint32_t node) {
 void Cluster::replace_disk(std::uint32_t node) {
   if (world_->world.running(NodeId(node))) crash(node, true);
   world_->world.disk(NodeId(node)).wipe();
-  harness::make_disk_anew(world_->world, world_->nodes.at(node - 1));
+  world_->cluster.make_disk_anew(NodeId(node));
 }
 
 void Cluster::copy_disk(std::uint32_t node) { world_->world.disk(NodeId(node)).keep_image(true); }
@@ -524,7 +506,6 @@ void Cluster::power_loss() {
   sim::CrashOrder order;
   order.disk = {.power = true, .loss = true, .torn = true, .durable = false};
   order.restart_after = io::milliseconds(10);
-  for (const NodeId id : world_->voters) world_->oracles.crashed(id);
   world_->world.power_loss(sim::MachineRole::node, order);
 }
 
