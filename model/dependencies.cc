@@ -168,7 +168,16 @@ void Dependencies::look_at_list(std::uint32_t reader, std::size_t access, std::u
   if (seen.size() < own.size() || !std::equal(own.rbegin(), own.rend(), seen.rbegin()) ||
       shows_future(reader, access)) {
     report_internal(reader, access);
-    (void)take_list(reader, key, seen);
+    // It may be a dirty read: what was rolled back since has no place in the order.
+    const bool lasts = std::ranges::all_of(seen, [&](std::uint64_t value) {
+      const std::uint32_t write = find(key, value);
+      return write != kNone && writer(write).fate == Fate::committed;
+    });
+    if (lasts) {
+      (void)take_list(reader, key, seen);
+    } else {
+      meet_in_no_order(reader, key, seen);
+    }
     return depend_on_last(reader, key, seen);
   }
   const std::span<const std::uint64_t> base = seen.first(seen.size() - own.size());
@@ -283,6 +292,15 @@ void Dependencies::depend_on_last(std::uint32_t reader, std::uint32_t key,
   }
 }
 
+void Dependencies::meet_in_no_order(std::uint32_t reader, std::uint32_t key,
+                                    std::span<const std::uint64_t> list) {
+  for (const std::uint64_t value : list) (void)meet(reader, key, value, find(key, value));
+  std::vector<std::uint64_t> sorted(list.begin(), list.end());
+  std::ranges::sort(sorted);
+  if (const auto twice = std::ranges::adjacent_find(sorted); twice != sorted.end())
+    report_duplicate(reader, key, *twice);
+}
+
 // False if the list contradicts the order.
 bool Dependencies::take_list(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list) {
   const std::vector<Element>& order = keys_[key].order;
@@ -290,11 +308,7 @@ bool Dependencies::take_list(std::uint32_t reader, std::uint32_t key, std::span<
   std::size_t agreed = 0;
   while (agreed < shared && order[agreed].value == list[agreed]) ++agreed;
   if (agreed < shared) {
-    for (const std::uint64_t value : list.subspan(agreed)) (void)meet(reader, key, value, find(key, value));
-    std::vector<std::uint64_t> sorted(list.begin(), list.end());
-    std::ranges::sort(sorted);
-    if (const auto twice = std::ranges::adjacent_find(sorted); twice != sorted.end())
-      report_duplicate(reader, key, *twice);
+    meet_in_no_order(reader, key, list);
     report(Anomaly::incompatible_order, {reader, keys_[key].ordered_by},
            name(reader) + " and " + name(keys_[key].ordered_by) + " read key " + key_text(key_names_[key]) +
                " differently from element " + text_of(agreed) + " on: " + value_text(list[agreed]) + " and " +

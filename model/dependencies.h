@@ -108,6 +108,7 @@ class Dependencies {
   void report_duplicate(std::uint32_t reader, std::uint32_t key, std::uint64_t value);
   bool meet(std::uint32_t reader, std::uint32_t key, std::uint64_t value, std::uint32_t write);
   void depend_on_last(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> seen);
+  void meet_in_no_order(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list);
   bool take_list(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list);
   bool extend(std::uint32_t reader, std::uint32_t key, std::uint64_t value);
 

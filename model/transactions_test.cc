@@ -218,6 +218,21 @@ TEST(Transactions, AnInternalAnomalyHidesNoOther) {
   expect(unisolated, {"internal G0", ""});
 }
 
+TEST(Transactions, ADirtyReadThatIsInternalOrdersNothing) {
+  // An element that was rolled back could make all later reads incompatible: that hides a G0, or invents one.
+  for (const Fate fate : {Fate::aborted, Fate::unknown}) {
+    History h;
+    h.add({h.write(1, 7), h.read(1, {7, 9})});
+    h.add({h.write(1, 9), h.write(2, 9)}, fate);
+    h.add({h.write(1, 1), h.write(2, 1), h.write(3, 1)});
+    h.add({h.read(1, {7, 1}), h.read(2, {1})});
+    EXPECT_FALSE(check(h).violates(Isolation::read_uncommitted));
+    h.add({h.write(1, 2), h.write(3, 2)});
+    h.add({h.read(1, {7, 1, 2}), h.read(3, {2, 1})});
+    EXPECT_TRUE(check(h).violates(Isolation::read_uncommitted));
+  }
+}
+
 TEST(Transactions, AnIncompatibleOrderHidesNoDuplicate) {
   // Read uncommitted allows the one, and not the other.
   History h;

@@ -164,7 +164,6 @@ Exit tell(const CampaignReport& report, const Telling& how) {
     if (how.matrix) fmt::print("\n{}", matrix_of(report));
   }
   if (!how.junit.empty()) {
-    demand_room_for(OutputKind::junit, how.junit);  // also now: it may be the trace that was just written
     std::ofstream out(how.junit, std::ios::binary | std::ios::trunc);
     out << to_junit(report, missing, command_of(report.simulation));
     if (!out.flush()) refuse("cannot write '" + how.junit + "'");
@@ -248,7 +247,9 @@ Exit SimCommand::run() const {
     if (!of_campaigns.empty()) misuse(of_campaigns + " is for campaigns: give --seeds, which may be one");
     if (trace.empty() && (!marks.empty() || last_events != 0))
       misuse("--mark and --last shape a recording: give --trace");
+    if (!trace.empty() && trace == junit) misuse("--trace and --junit name the same file");
     demand_room_for(OutputKind::trace, trace);
+    demand_room_for(OutputKind::junit, junit);
     return like.empty() ? run_one(which.of_seed(flags.options())) : run_like();
   }
   if (which.respin != 0) misuse("--respin is of one seed: give --seed");
@@ -256,9 +257,8 @@ Exit SimCommand::run() const {
     misuse("--trace records one run: give --seed; for failing runs of a campaign use --traces");
   const CampaignOptions options = campaign();
   demand_room_for(OutputKind::junit, junit);
-  if (!junit.empty())
-    std::ofstream(junit, std::ios::trunc)
-        .close();  // if this one is killed, an old report must not pass for its own
+  // If this one is killed, an old report must not pass for its own.
+  if (!junit.empty()) std::ofstream(junit, std::ios::trunc).close();
   std::signal(SIGINT, [](int) { interrupt_campaign(); });
   std::signal(SIGTERM, [](int) { interrupt_campaign(); });
   Display display;
@@ -330,14 +330,16 @@ void add_sim(CLI::App& app, Run& run) {
   CLI::App* merge = command->add_subcommand("merge", "Several campaign files as one report");
   merge->footer(
       "Example: reel sim merge one.campaign two.campaign three.campaign --json\n\n"
-      "Exit status: as of `reel sim`; 1 also if shards or seeds are missing, or are of different builds.");
+      "Exit status: as of `reel sim`; 1 also if shards or seeds are missing, or if one run of each "
+      "file,\nmade again, shows that some are of this build and some are not.");
   auto merging = std::make_shared<MergeCommand>();
   merge->add_option("FILE", merging->files, "campaign files, of the same options")->required();
   merge->add_flag("--json", merging->json, "end with one JSON object");
   merge->add_flag("--matrix", merging->matrix,
                   "also print which fault struck in which phase and role of a replica");
   merge->add_option("--junit", merging->junit, "write a report of JUnit's XML into this file");
-  merge->add_flag("--partial", merging->partial, "shards or seeds that are missing are no failure");
+  merge->add_flag("--partial", merging->partial,
+                  "shards or seeds that are missing, or of another build, are no failure");
   command->require_subcommand(0, 1);
   command->callback([state, merging, command, merge, choose_the_run, &run] {
     state->of_the_run = given_among(choose_the_run);

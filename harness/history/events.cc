@@ -38,8 +38,11 @@ std::optional<std::pair<std::string_view, std::string_view>> divide_log_line(std
   if (const std::size_t tab = line.find("\t:"); tab != kNowhere) {
     const std::string_view process = last_word(line.substr(0, tab));
     const std::string_view behind = line.substr(tab + 1);
-    if (is_digits(process) || type_of(behind.substr(1, behind.find_first_of(" \t") - 1)))
-      return {{process, behind}};
+    const std::size_t type_end = behind.find_first_of(" \t");
+    const bool has_type = type_of(behind.substr(1, type_end - 1)).has_value();
+    const bool has_f = type_end != kNowhere && behind.substr(type_end + 1).starts_with(':');
+    // Two of the three make an event; what is wrong with the third is told.
+    if (is_digits(process) ? has_type || has_f : has_type && has_f) return {{process, behind}};
   }
   // Spaces are everywhere: here it takes a number, a type and a keyword.
   for (std::size_t at = line.find(" :"); at != kNowhere; at = line.find(" :", at + 1)) {

@@ -100,7 +100,7 @@ TEST(Events, JepsenLog) {
 TEST(Events, JepsenLogAsItsFileHasIt) {
   // With tabs behind the time and the level, no line would be an event.
   const Result result = read(
-      "2025-03-01 10:00:00,100{GMT}\tINFO\t[jepsen node n1] some.db: status: \t:up\n"
+      "2025-03-01 10:00:00,100{GMT}\tINFO\t[jepsen node n1] some.db: attempt 3\t:timeout\n"
       "2025-03-01 10:00:01,300{GMT}\tINFO\t[jepsen worker 1] jepsen.util: 1\t:invoke\t:write\t2\n"
       "2025-03-01 10:00:01,400{GMT}\tINFO\t[jepsen worker nemesis] jepsen.util: "
       ":nemesis\t:info\t:start\tnil\n"
