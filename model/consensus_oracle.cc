@@ -154,6 +154,16 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
     replica.lost_log.assign(replica.log.begin(),
                             replica.log.begin() + static_cast<std::ptrdiff_t>(durable.value + 1));
     replica.owes = group.last_committed();
+    // A candidacy in a term that nobody else has entered ends with the disk: only that life could have counted its own vote, and
+    // nobody can tell a later one of it.
+    Term of_others;
+    for (const Replica& other : group.replicas) {
+      if (&other != &replica) of_others = std::max(of_others, other.hard_state.term);
+    }
+    for (std::uint64_t t = of_others.value + 1; is_voter(slot) && t < group.terms.size(); ++t) {
+      TermRecord& record = group.terms[t];
+      if (record.leader == 0 && record.votes[slot] == slot + 1) record.votes[slot] = 0;
+    }
   }
   replica.alive = replica.known = true;
   replica.life = life;

@@ -519,6 +519,21 @@ TEST(ConsensusOracle, ALostDisk) {
   EXPECT_EQ(good.commit(kA, 3), "");
 }
 
+TEST(ConsensusOracle, ACandidacyThatNobodyHeardOfEndsWithItsDisk) {
+  // A node could be held to a vote that nobody can tell it of; or be excused of one that others know.
+  for (const bool heard : {false, true}) {
+    Cluster cluster;
+    EXPECT_EQ(cluster.state(kB, 1, kB), "");
+    EXPECT_EQ(heard ? cluster.state(kC, 1, kB) : "", "");
+    cluster.crash(kB);
+    cluster.set_life(kB, 9);
+    EXPECT_EQ(cluster.tell(kB, node::NoteBooted{kGroup, {{}, {}, true}, Index(1), {}, {}}), "");
+    EXPECT_EQ(cluster.state(kB, 0), "");
+    EXPECT_EQ(cluster.state(kA, 1, kA), "");
+    EXPECT_EQ(cluster.state(kB, 1, kA), heard ? "hard-state" : "");
+  }
+}
+
 TEST(ConsensusOracle, ATruncationThatWasNotDurable) {
   // After a truncation either log may come back, until the new entries are durable; then what was cut must
   // stay away.
