@@ -6,7 +6,7 @@ add_library(reel_model STATIC bank_oracle.cc consensus_oracle.cc feed_oracle.cc 
 target_link_libraries(reel_model PUBLIC reel_messages)
 
 add_library(reel_checkers STATIC dependencies.cc dependency_graph.cc frontier.cc idle.cc isolation.cc key_value.cc linearizability.cc
-                                 order_search.cc sequential.cc transactions.cc witness.cc)
+                                 order_search.cc order_witness.cc sequential.cc transactions.cc witness.cc)
 target_link_libraries(reel_checkers PUBLIC reel_ports)
 reel_test(checkers_test idle_test.cc key_value_test.cc linearizability_test.cc order_search_test.cc transactions_test.cc
           witness_test.cc BRUTE_FORCE LIBS reel_checkers)

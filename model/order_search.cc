@@ -1,6 +1,7 @@
 #include "model/order_search.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <utility>
 
@@ -70,6 +71,8 @@ class Search {
   struct Version {
     std::uint32_t writer = kNoMember;  // nobody: it was there at first
     Queue readers;                     // done: they have begun
+    std::uint32_t key = 0;
+    std::size_t overwritten = kNotYet;  // where in order_ the next writer began
   };
   struct Read {
     std::uint32_t version = 0;
@@ -90,7 +93,8 @@ class Search {
     std::vector<std::uint32_t> choices;                               // in which it is the second
     std::size_t begun = kNotYet;                                      // in order_
     bool committed = false;
-    bool wanted[2] = {};  // its beginning, its commit: among the goals
+    bool wanted[2] = {};       // its beginning, its commit: among the goals
+    std::uint64_t met_in = 0;  // the last walk through ancestors that came here
   };
   // Two writers of a key: the first commits before the second begins.
   struct Pair {
@@ -111,6 +115,13 @@ class Search {
     Pair pair;
     Causes causes;  // of a free one: itself
   };
+  // A member on which a reader depends.
+  struct Ancestor {
+    std::uint32_t member = 0;
+    std::size_t of = 0;             // who depends on it, in ancestors_
+    bool as_writer = false;         // that one comes behind it as a writer; else it has read from it
+    std::uint32_t key = kNoMember;  // if that is only how they stand now: where
+  };
 
   // ---- who counts, and what each of them saw of others. False: no order can explain it.
 
@@ -119,7 +130,7 @@ class Search {
     std::map<std::pair<std::uint64_t, std::optional<std::uint64_t>>, std::uint32_t> named;
     std::map<std::uint64_t, std::uint32_t> keys;
     const auto add_version = [&](std::uint64_t key, std::optional<std::uint64_t> value, std::uint32_t by) {
-      versions_.push_back({by, {}});
+      versions_.push_back({by, {}, keys.at(key)});
       return named[{key, value}] = static_cast<std::uint32_t>(versions_.size() - 1);
     };
     for (std::uint32_t each = 0; each < history_.size(); ++each) {
@@ -233,6 +244,7 @@ class Search {
       const std::uint32_t earlier = first_uncommitted(writers_);
       if (returned(earlier) < history_[each].call) return Goal{earlier};
     }
+    if (rules_.sight == Sight::views) return std::nullopt;
     Version& version = versions_[members_[each].begun == kNotYet ? latest_[write.key] : write.overwrites];
     Queue& readers = version.readers;
     for (std::size_t at = readers.done; at < readers.members.size(); ++at, ++found_.steps) {
@@ -240,7 +252,7 @@ class Search {
       if (members_[reader].begun != kNotYet) {
         if (at == readers.done) ++readers.done;
       } else if (reader != each) {
-        return Goal{reader, !rules_.snapshots, {version.writer, each}};
+        return Goal{reader, rules_.sight == Sight::serial, {version.writer, each}};
       }
     }
     return std::nullopt;
@@ -250,7 +262,7 @@ class Search {
   std::optional<Goal> before(Goal& goal) {
     const Member& member = members_[goal.member];
     const bool begins = member.begun == kNotYet;
-    if (begins && goal.commit && rules_.snapshots) return Goal{goal.member, false};
+    if (begins && goal.commit && rules_.sight == Sight::snapshots) return Goal{goal.member, false};
     const std::size_t of_snapshot = begins ? conditions_of_snapshot(member) : 0;
     const std::size_t all = of_snapshot + (goal.commit ? member.writes.size() : 0);
     for (std::size_t met = 0; met < all; ++met, goal.looks_at = (goal.looks_at + 1) % all) {
@@ -264,6 +276,62 @@ class Search {
     return std::nullopt;
   }
 
+  // ---- views
+
+  // Of the last in the order: the cycle by which it depends on a write that it has not seen; nothing if there is none. The
+  // fewer guesses it has the more it teaches, so dependencies that are none are followed first.
+  std::vector<Goal> find_missed_write(std::uint32_t reader) {
+    std::map<std::uint32_t, const Version*> stale;  // by key
+    std::size_t since = members_[reader].begun;
+    for (const Read& read : members_[reader].reads) {
+      const Version& version = versions_[read.version];
+      if (version.overwritten < members_[reader].begun) stale[version.key] = &version;
+      since = std::min(since, version.overwritten);
+    }
+    ++walks_;
+    ancestors_.clear();
+    for (to_visit_.assign(1, {reader}); !to_visit_.empty(); ++found_.steps) {
+      const Ancestor ancestor = to_visit_.front();
+      to_visit_.pop_front();
+      if (ancestor.member == kNoMember) continue;
+      Member& member = members_[ancestor.member];
+      if (member.begun < since || std::exchange(member.met_in, walks_) == walks_) continue;
+      ancestors_.push_back(ancestor);
+      for (const Write& write : member.writes) {
+        const auto read = stale.find(write.key);
+        if (ancestor.member != reader && read != stale.end() && read->second->overwritten <= member.begun)
+          return way_to_the_reader({reader, true, {read->second->writer, ancestor.member}});
+      }
+      visit_parents_of_the_last();
+    }
+    return {};
+  }
+
+  void visit_parents_of_the_last() {
+    const std::size_t last = ancestors_.size() - 1;
+    const Ancestor& child = ancestors_[last];
+    const Member& member = members_[child.member];
+    REEL_CHECK(member.committed);
+    for (const Write& write : member.writes) {
+      // Writers of one key in a row are one guess: who stands between its ends is of no account.
+      const std::size_t of = write.key == child.key ? child.of : last;
+      to_visit_.push_back({versions_[write.overwrites].writer, of, true, write.key});
+    }
+    for (const std::uint32_t choice : member.choices)
+      to_visit_.push_front({choices_[choice].pair.first, last, true});
+    for (const Read& read : member.reads) to_visit_.push_front({versions_[read.version].writer, last});
+  }
+
+  std::vector<Goal> way_to_the_reader(const Goal& reader) const {
+    std::vector<Goal> cycle{reader};
+    for (std::size_t at = ancestors_.size() - 1; at != 0; at = ancestors_[at].of) {
+      const Ancestor& each = ancestors_[at];
+      cycle.push_back(
+          {each.member, true, each.as_writer ? Pair{each.member, ancestors_[each.of].member} : Pair{}});
+    }
+    return cycle;
+  }
+
   // ---- the order so far
 
   void reach(const Goal& goal) {
@@ -271,7 +339,10 @@ class Search {
     REEL_CHECK(!member.committed && (goal.commit || member.begun == kNotYet));
     if (member.begun == kNotYet) {
       member.begun = order_.size();
-      for (Write& write : member.writes) write.overwrites = std::exchange(latest_[write.key], write.version);
+      for (Write& write : member.writes) {
+        write.overwrites = std::exchange(latest_[write.key], write.version);
+        versions_[write.overwrites].overwritten = member.begun;
+      }
     }
     member.committed = goal.commit;
     order_.push_back(goal.member);
@@ -289,7 +360,10 @@ class Search {
       lower(processes_[member.process], member.place_in_process);
       if (member.begun != order_.size()) continue;
       member.begun = kNotYet;
-      for (const Write& write : member.writes) latest_[write.key] = write.overwrites;
+      for (const Write& write : member.writes) {
+        latest_[write.key] = write.overwrites;
+        versions_[write.overwrites].overwritten = kNotYet;
+      }
       for (const Read& read : member.reads) lower(versions_[read.version].readers, read.place);
     }
   }
@@ -357,6 +431,7 @@ class Search {
 
   // Commits it, behind all that it needs; or gives the cycle that is in the way. Or the budget is spent.
   std::vector<Goal> commit(std::uint32_t each) {
+    for (const Goal& given_up : goals_) wanted(given_up) = false;
     goals_.assign(1, Goal{each});
     wanted(goals_.back()) = true;
     while (!goals_.empty() && found_.steps <= steps_max_) {
@@ -365,11 +440,14 @@ class Search {
         reach(goals_.back());
         wanted(goals_.back()) = false;
         goals_.pop_back();
-        continue;
+        if (rules_.sight != Sight::views) continue;
+        std::vector<Goal> cycle = find_missed_write(order_.back());
+        if (cycle.empty()) continue;
+        take_back(order_.back());
+        return cycle;
       }
       goals_.push_back(*first);
       if (!std::exchange(wanted(*first), true)) continue;
-      for (const Goal& goal : goals_) wanted(goal) = false;
       const auto again = std::find_if(goals_.begin(), goals_.end(), [&](const Goal& goal) {
         return goal.member == first->member && goal.commit == first->commit;
       });
@@ -400,6 +478,9 @@ class Search {
   std::vector<std::uint32_t> order_;
   std::vector<Goal> goals_;  // each needs the next
   std::vector<Choice> choices_;
+  std::uint64_t walks_ = 0;
+  std::vector<Ancestor> ancestors_;  // of the last walk; the first is the reader
+  std::deque<Ancestor> to_visit_;
   OrderSearch found_;
 };
 
@@ -407,18 +488,20 @@ class Search {
 
 std::optional<OrderRules> order_rules_of(Isolation model) {
   switch (model) {
-    case Isolation::snapshot_isolation: return OrderRules{true, Level::plain};
-    case Isolation::strong_session_snapshot_isolation: return OrderRules{true, Level::process};
-    case Isolation::strong_snapshot_isolation: return OrderRules{true, Level::realtime};
-    case Isolation::serializable: return OrderRules{false, Level::plain};
-    case Isolation::strong_session_serializable: return OrderRules{false, Level::process};
-    case Isolation::strict_serializable: return OrderRules{false, Level::realtime};
+    case Isolation::consistent_view: return OrderRules{Sight::views, Level::plain};
+    case Isolation::snapshot_isolation: return OrderRules{Sight::snapshots, Level::plain};
+    case Isolation::strong_session_snapshot_isolation: return OrderRules{Sight::snapshots, Level::process};
+    case Isolation::strong_snapshot_isolation: return OrderRules{Sight::snapshots, Level::realtime};
+    case Isolation::serializable: return OrderRules{Sight::serial, Level::plain};
+    case Isolation::strong_session_serializable: return OrderRules{Sight::serial, Level::process};
+    case Isolation::strict_serializable: return OrderRules{Sight::serial, Level::realtime};
     default: return std::nullopt;
   }
 }
 
 OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules, std::uint64_t steps_max,
                        std::span<const AssumedOrder> assumed) {
+  REEL_CHECK(rules.sight != Sight::views || rules.kept == Level::plain);
   // Most stores that show the past still commit in time; and where they must, a wrong guess shows at once.
   if (rules.kept != Level::realtime) {
     OrderSearch timely = Search(history, rules, true, steps_max).run(assumed);

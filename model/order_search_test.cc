@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <set>
 #include <string>
@@ -15,13 +16,13 @@ namespace {
 
 bool has_order(const std::vector<ClientTransaction>& history, OrderRules rules) {
   const Judge judge{history, DataType::reg, rules.kept};
-  return rules.snapshots ? judge.snapshot_isolated() : judge.serializable();
+  if (rules.sight == Sight::views) return judge.has_consistent_views();
+  return rules.sight == Sight::snapshots ? judge.snapshot_isolated() : judge.serializable();
 }
 
 std::optional<std::string> replay(const History& history, const std::vector<std::uint32_t>& order,
                                   OrderRules rules) {
-  return rules.snapshots ? check_snapshot_order(history.transactions, order, DataType::reg, rules.kept)
-                         : check_serial_order(history.transactions, order, DataType::reg, rules.kept);
+  return check_order(history.transactions, order, DataType::reg, rules);
 }
 
 // These alone, all of which happened; nobody knows what they read of the others.
@@ -61,7 +62,7 @@ std::uint64_t expect_an_exact_search(Isolation model, std::uint64_t histories,
     if (legal) {
       EXPECT_EQ(replay(history, found.order, rules), std::nullopt) << where();
       EXPECT_FALSE(report.violates(model)) << where();
-    } else if (!report.violates(model)) {
+    } else if (!report.violates(model) && (report.found & set_of(Anomaly::internal)) == 0) {
       ++beyond;
       EXPECT_FALSE(has_order(only(history, found.contradictory), rules)) << where();
     }
@@ -84,6 +85,97 @@ TEST(OrderSearch, IsExactForSerialOrders) {
 TEST(OrderSearch, IsExactForSnapshots) {
   // The same; and two writers of a key could overlap.
   for (const Isolation model : kSnapshot) EXPECT_GT(expect_an_exact_search(model, 12'000, 5), 5u);
+}
+
+TEST(OrderSearch, IsExactForViews) {
+  // The same; and of two blind writers a reader could see half of each.
+  EXPECT_GT(expect_an_exact_search(Isolation::consistent_view, 12'000, 6), 5u);
+}
+
+// Of three sites that hear of each other's transactions late, but before they write where another one has. They return in their
+// order, give or take `jitter` places. With `careless_percent` a read is from another site, which may show.
+struct Sites {
+  DataType type = DataType::reg;
+  std::uint64_t transactions = 0, keys = 0, jitter = 0, careless_percent = 0;
+
+  History run(Draw& draw) const {
+    using Heard = std::array<std::uint64_t, 3>;  // so many transactions of each site
+    struct Version {
+      Heard heard{};
+      List value;
+    };
+    const auto hear = [](Heard& one, const Heard& other) {
+      std::ranges::transform(one, other, one.begin(), std::ranges::max);
+    };
+    std::array<Heard, 3> sites{};
+    std::vector<std::vector<Version>> versions(keys, {Version{}});
+    History history;
+    for (std::uint64_t each = 1; each <= transactions; ++each) {
+      const std::uint64_t site = draw.below(3);
+      if (draw.chance(10)) hear(sites[site], sites[draw.below(3)]);
+      std::set<std::uint64_t> written;
+      for (std::uint64_t left = draw.below(3); left > 0; --left) written.insert(draw.below(keys));
+      for (const std::uint64_t key : written) hear(sites[site], versions[key].back().heard);
+      std::vector<Access> accesses;
+      for (std::uint64_t left = written.empty() ? 3 : draw.below(2); left > 0; --left) {
+        const std::uint64_t key = draw.below(keys);
+        const Heard& heard = sites[draw.chance(careless_percent) ? draw.below(3) : site];
+        auto seen = versions[key].rbegin();
+        while (!std::ranges::equal(seen->heard, heard, std::less_equal())) ++seen;
+        accesses.push_back(history.read(key, seen->value));
+      }
+      ++sites[site][site];
+      for (const std::uint64_t key : written) {
+        accesses.push_back(History::write(key, each));
+        versions[key].push_back({sites[site], type == DataType::list ? versions[key].back().value : List()});
+        versions[key].back().value.push_back(each);
+      }
+      history.add(each, each, each + draw.below(jitter + 1), std::move(accesses));
+    }
+    return history;
+  }
+};
+
+constexpr OrderRules kViews{Sight::views, Level::plain};
+
+TEST(OrderSearch, ViewsMayForkAndNotBreak) {
+  // One true state seldom gives views that are no snapshots: the search could refuse those, or its replay take anything.
+  std::uint64_t forked = 0, beyond = 0;
+  for (std::uint64_t seed = 0; seed < 20'000 && !HasFailure(); ++seed) {
+    Draw draw(seed ^ 0x517e);
+    const DataType type = seed % 4 == 0 ? DataType::list : DataType::reg;
+    const History history = Sites{type, 7, 2 + draw.below(2), 20, 30}.run(draw);
+    const TransactionReport report = check(history, type);
+    const std::vector<std::uint32_t> order{0, 1, 2, 3, 4, 5, 6};
+    const bool replays = !check_view_order(history.transactions, order, type);
+    if (report.violates(Isolation::consistent_view)) {
+      EXPECT_FALSE(replays) << "seed " << seed << ": " << text_of(history, report);
+      continue;
+    }
+    const bool legal = Judge{history.transactions, type, Level::plain}.has_consistent_views();
+    const OrderSearch found =
+        find_order(type == DataType::list ? as_registers(history.transactions) : history.transactions, kViews,
+                   1'000'000);
+    ASSERT_EQ(found.verdict, legal ? Verdict::ok : Verdict::illegal)
+        << "seed " << seed << ": " << text_of(history, report);
+    EXPECT_TRUE(legal ? !check_view_order(history.transactions, found.order, type) : !replays)
+        << "seed " << seed;
+    forked += legal && report.violates(Isolation::snapshot_isolation) ? 1 : 0;
+    beyond += legal ? 0 : 1;
+  }
+  EXPECT_GT(forked, 100u);
+  EXPECT_GT(beyond, 20u);
+}
+
+TEST(OrderSearch, ViewsOfALongHistoryAreFound) {
+  // A search that is exact and always out of steps would be of less use than none.
+  for (const std::uint64_t keys : {8u, 100u}) {
+    Draw draw(keys);
+    const History history = Sites{DataType::reg, 20'000, keys, 10}.run(draw);
+    const OrderSearch found = find_order(history.transactions, kViews, 2'000'000);
+    EXPECT_EQ(found.verdict, Verdict::ok) << keys;
+    EXPECT_EQ(replay(history, found.order, kViews), std::nullopt);
+  }
 }
 
 // In this serial order nobody meets an older version of a key than somebody has left who precedes it.
@@ -119,7 +211,7 @@ TEST(OrderSearch, KeepsToWhatIsAssumedOfVersions) {
     const VersionOrder versions = by_process ? VersionOrder::process : VersionOrder::linearizable;
     const auto report =
         check_transactions(history.transactions, {.type = DataType::reg, .versions = versions}).value();
-    const OrderRules rules{false, Level::plain};
+    const OrderRules rules{Sight::serial, Level::plain};
     OrderSearch any = find_order(history.transactions, rules, 1'000'000);
     if (report.violates(Isolation::serializable) || any.verdict != Verdict::ok) continue;
     const auto is_good = [&](const std::vector<std::uint32_t>& order) {
@@ -128,6 +220,9 @@ TEST(OrderSearch, KeepsToWhatIsAssumedOfVersions) {
     mattered += is_good(any.order) ? 0 : 1;
     const OrderSearch found = find_order(history.transactions, rules, 1'000'000, report.assumed);
     if (found.verdict == Verdict::ok) {
+      EXPECT_EQ(!check_order(history.transactions, any.order, DataType::reg, rules, report.assumed),
+                is_good(any.order))
+          << "seed " << seed;
       EXPECT_TRUE(is_good(found.order)) << "seed " << seed << ": " << text_of(history, report);
       continue;
     }
@@ -151,7 +246,8 @@ TEST(OrderSearch, ListsAsRegistersHaveTheSameSnapshots) {
     const TransactionReport report = check(history);
     for (const Level level : {Level::plain, Level::process, Level::realtime}) {
       if (report.violates(kSnapshot[static_cast<std::size_t>(level)])) continue;
-      const OrderSearch found = find_order(as_registers(history.transactions), {true, level}, 1'000'000);
+      const OrderSearch found =
+          find_order(as_registers(history.transactions), {Sight::snapshots, level}, 1'000'000);
       const bool legal = found.verdict == Verdict::ok;
       beyond += legal ? 0 : 1;
       EXPECT_TRUE(legal ? !check_snapshot_order(history.transactions, found.order, DataType::list, level)
@@ -168,7 +264,10 @@ TEST(OrderSearch, AnOrderOfManyRegistersIsFoundInLinearTime) {
   const Plan plan{
       .transactions = 20'000, .processes = 20, .keys = 8, .accesses_max = 4, .atomic_percent = 100};
   const History history = Generator(draw, DataType::reg, plan).run();
-  for (const OrderRules rules : {OrderRules{false}, {true}, {false, Level::plain}, {true, Level::plain}}) {
+  for (const OrderRules rules : {OrderRules{Sight::serial},
+                                 {Sight::snapshots},
+                                 {Sight::serial, Level::plain},
+                                 {Sight::snapshots, Level::plain}}) {
     const OrderSearch found = find_order(history.transactions, rules, 100 * plan.transactions);
     EXPECT_EQ(found.verdict, Verdict::ok);
     EXPECT_EQ(replay(history, found.order, rules), std::nullopt);
@@ -186,10 +285,10 @@ TEST(OrderSearch, WhatWasLookedAtIsNotLookedAtAgainAndAgain) {
     all.push_back(wide.read(each, {1}));
   }
   wide.add(all);
-  for (const bool snapshots : {false, true}) {
-    EXPECT_EQ(find_order(hot.transactions, {snapshots}, 50'000).verdict, Verdict::ok);
-    EXPECT_EQ(find_order(wide.transactions, {snapshots}, 50'000).verdict, Verdict::ok);
-    EXPECT_LT(find_order(wide.transactions, {snapshots}, 100).steps, 200u);
+  for (const Sight sight : {Sight::serial, Sight::snapshots}) {
+    EXPECT_EQ(find_order(hot.transactions, {sight}, 50'000).verdict, Verdict::ok);
+    EXPECT_EQ(find_order(wide.transactions, {sight}, 50'000).verdict, Verdict::ok);
+    EXPECT_LT(find_order(wide.transactions, {sight}, 100).steps, 200u);
   }
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "io/ports/draw_for_tests.h"
+#include "model/order_witness.h"
 #include "model/transactions.h"
 
 namespace reel::model::testing {
@@ -126,6 +127,40 @@ struct Judge {
         return true;
     }
     return false;
+  }
+
+  // In every order, each with every set of those before it as its view: one that holds the views of its members, and all writers
+  // of the keys that it writes (the axioms of Cerone, Bernardi and Gotsman, CONCUR 2015).
+  using Views = std::vector<std::pair<std::size_t, std::uint64_t>>;
+  bool has_consistent_views(Views views = {}, std::uint64_t ended = 0) const {
+    if (complete(ended)) return true;
+    for (std::size_t each = 0; each < history.size(); ++each) {
+      if ((ended >> each & 1) != 0 || history[each].fate == Fate::aborted) continue;
+      for (std::uint64_t view = 0; view <= ended; ++view) {
+        if ((view & ~ended) != 0 || !may_see(each, view, views)) continue;
+        views.emplace_back(each, view);
+        if (has_consistent_views(views, ended | std::uint64_t{1} << each)) return true;
+        views.pop_back();
+        break;  // the least one: any other holds it, and only binds those who come later
+      }
+    }
+    return false;
+  }
+  bool may_see(std::size_t each, std::uint64_t view, const Views& views) const {
+    State state;
+    for (const auto& [other, its_view] : views) {
+      const bool seen = (view >> other & 1) != 0;
+      if (seen && (its_view & ~view) != 0) return false;
+      for (const Access& access : history[other].accesses) {
+        if (access.verb != Verb::write) continue;
+        const auto conflicts = [&](const Access& own) {
+          return own.verb == Verb::write && own.key == access.key;
+        };
+        if (!seen && std::ranges::any_of(history[each].accesses, conflicts)) return false;
+        if (seen) write_to(state, type, access);
+      }
+    }
+    return execute(state, type, history[each]);
   }
 
   // Snapshots and commits in every order; the first committer of a key wins.

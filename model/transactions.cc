@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <map>
 #include <utility>
 
 #include "model/dependencies.h"
@@ -51,9 +50,20 @@ std::vector<Isolation> models(const Wanted& wanted) {
   return result;
 }
 
+bool rollbacks_excuse(std::span<const ClientTransaction> history, const TransactionCheckOptions& options) {
+  if (std::ranges::count(history, Fate::unknown, &ClientTransaction::fate) == 0) return false;
+  std::vector<ClientTransaction> rolled_back(history.begin(), history.end());
+  for (ClientTransaction& each : rolled_back) {
+    if (each.fate == Fate::unknown) each.fate = Fate::aborted;
+  }
+  const auto report = check_transactions(rolled_back, options);
+  return report && !report->violates(Isolation::read_uncommitted);
+}
+
 }  // namespace
 
 bool TransactionReport::violates(Isolation model) const {
+  if (model == Isolation::read_uncommitted && rollbacks_excuse) return false;
   return (found & forbidden_by(model)) != 0 || implies_any(model, refuted);
 }
 
@@ -70,6 +80,7 @@ std::vector<Isolation> TransactionReport::weakest_violated() const {
 }
 
 const AnomalyReport* TransactionReport::worst(Isolation model) const {
+  if (!violates(model)) return nullptr;
   const AnomalyReport* worst = nullptr;
   std::size_t models_against = 0;
   for (const AnomalyReport& each : anomalies) {
@@ -106,6 +117,8 @@ std::expected<TransactionReport, std::string> check_transactions(std::span<const
   // Mostly a cycle of transactions tells the same, and better.
   std::ranges::copy_if(plain, std::back_inserter(report.anomalies), is_of_versions);
   for (const AnomalyReport& each : report.anomalies) report.found |= set_of(each.anomaly);
+  report.rollbacks_excuse =
+      report.violates(Isolation::read_uncommitted) && rollbacks_excuse(history, options);
   report.undecided = cycles.undecided;
   report.assumed = std::move(dependencies.assumed());
   if (options.type == DataType::list && !report.violates(Isolation::serializable)) {
@@ -116,90 +129,6 @@ std::expected<TransactionReport, std::string> check_transactions(std::span<const
     std::erase_if(report.order, [&dependencies](std::uint32_t each) { return !dependencies.counts(each); });
   }
   return report;
-}
-
-std::optional<std::string> check_serial_order(std::span<const ClientTransaction> history,
-                                              std::span<const std::uint32_t> order, DataType type,
-                                              Level kept) {
-  std::map<std::uint64_t, std::vector<std::uint64_t>> state;  // by key
-  std::vector<bool> placed(history.size());
-  std::uint64_t latest_call_of_all = 0;
-  std::map<std::uint64_t, std::uint64_t> latest_calls;  // by process
-  for (const std::uint32_t each : order) {
-    const std::string name = "T" + std::to_string(each);
-    if (each >= history.size() || placed[each]) return name + " is not in the history, or twice in the order";
-    placed[each] = true;
-    const ClientTransaction& transaction = history[each];
-    if (transaction.fate == Fate::aborted) return name + " was aborted";
-    std::uint64_t& latest_call =
-        kept == Level::process ? latest_calls[transaction.process] : latest_call_of_all;
-    if (kept != Level::plain && transaction.fate == Fate::committed && transaction.returned < latest_call) {
-      return name + " returned before another was called that stands before it";
-    }
-    latest_call = std::max(latest_call, transaction.call);
-    for (const Access& access : transaction.accesses) {
-      std::vector<std::uint64_t>& value = state[access.key];
-      if (access.verb == Access::Verb::write) {
-        if (type == DataType::reg) value.clear();
-        value.push_back(access.value);
-      } else if (access.known &&
-                 !std::equal(value.begin(), value.end(), access.seen.begin(), access.seen.end())) {
-        return name + " saw something else in key " + std::to_string(access.key);
-      }
-    }
-  }
-  for (std::size_t each = 0; each < history.size(); ++each) {
-    if (history[each].fate == Fate::committed && !placed[each])
-      return "T" + std::to_string(each) + " is missing";
-  }
-  return std::nullopt;
-}
-
-std::optional<std::string> check_snapshot_order(std::span<const ClientTransaction> history,
-                                                std::span<const std::uint32_t> order, DataType type,
-                                                Level kept) {
-  using Values = std::map<std::uint64_t, std::vector<std::uint64_t>>;  // by key
-  Values state;
-  std::map<std::uint32_t, Values> running;              // what each will leave
-  std::map<std::uint64_t, std::uint32_t> last_writers;  // by key: who began last
-  std::vector<bool> ended(history.size());
-  std::map<std::uint64_t, std::uint64_t> latest_calls;  // by process, or of all
-  for (const std::uint32_t each : order) {
-    const std::string name = "T" + std::to_string(each);
-    if (each >= history.size() || ended[each]) return name + " is not in the history, or thrice in the order";
-    const ClientTransaction& transaction = history[each];
-    if (transaction.fate == Fate::aborted) return name + " was aborted";
-    std::uint64_t& latest_call = latest_calls[kept == Level::process ? transaction.process : 0];
-    if (const auto left = running.extract(each)) {
-      if (kept != Level::plain && transaction.fate == Fate::committed && transaction.returned < latest_call) {
-        return name + " returned before another was called that began before it ended";
-      }
-      for (const auto& [key, value] : left.mapped()) state[key] = value;
-      ended[each] = true;
-      continue;
-    }
-    latest_call = std::max(latest_call, transaction.call);
-    Values& own = running[each];
-    for (const Access& access : transaction.accesses) {
-      if (access.verb == Access::Verb::write) {
-        const std::uint32_t other =
-            std::exchange(last_writers.try_emplace(access.key, each).first->second, each);
-        if (other != each && !ended[other])
-          return name + " overlaps another writer of key " + std::to_string(access.key);
-        std::vector<std::uint64_t>& value = own.try_emplace(access.key, state[access.key]).first->second;
-        if (type == DataType::reg) value.clear();
-        value.push_back(access.value);
-      } else if (access.known &&
-                 !std::ranges::equal((own.contains(access.key) ? own : state)[access.key], access.seen)) {
-        return name + " saw something else in key " + std::to_string(access.key);
-      }
-    }
-  }
-  for (std::uint32_t each = 0; each < history.size(); ++each) {
-    if ((history[each].fate == Fate::committed || running.contains(each)) && !ended[each])
-      return "T" + std::to_string(each) + " is missing, or its end";
-  }
-  return std::nullopt;
 }
 
 }  // namespace reel::model

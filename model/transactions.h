@@ -7,11 +7,12 @@
 // - Lists: the verdict on the serializable models is exact. Each version that anybody read has its place; what nobody read
 //   stands behind, in an order that any topological order of the graph completes. So no cycle means that such an order of the
 //   transactions explains everything that was seen.
-// - Registers: sound only; order_search.h is exact for serializability and snapshot isolation. Versions are ordered by what a transaction read
+// - Registers: sound only; order_search.h is exact from a consistent view upward. Versions are ordered by what a transaction read
 //   before it wrote, by the initial version, and, at the level of a process or of real time, by who touched the key before
 //   whom; evidence that contradicts itself is `cyclic-versions`. What no such evidence orders stays open, and so may an anomaly.
 // - An unknown outcome: the transaction counts if somebody who counts read a write of it, and then all of it does, reads
-//   included; else it may be left out. It has no end, so it precedes nobody in real time.
+//   included; else it may be left out. It has no end, so it precedes nobody in real time. Read uncommitted allows it to be
+//   read and then rolled back, so that model is judged without it.
 //
 // - Snapshot isolation of lists: exact if every append was read; two writers of a key whose order nobody saw conflict in
 //   either order, and only one of both is excluded by a cycle. order_search.h decides the rest.
@@ -24,7 +25,6 @@
 #include <cstdint>
 #include <expected>
 #include <functional>
-#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -97,10 +97,12 @@ struct TransactionReport {
   std::vector<AnomalyReport> anomalies;  // one of each name; cycles last, of versions at the very end
   Anomalies found = 0;
   // Lists, if they are serializable: those that happened, in a serial order that keeps as much of time as any does.
-  // check_serial_order() says so.
+  // order_witness.h says so.
   std::vector<std::uint32_t> order;
   std::vector<AssumedOrder> assumed;  // registers: for order_search.h
   Anomalies undecided = 0;            // the budget ended the search for these; everything else was decided
+  // What was found against read uncommitted is gone if all transactions of unknown outcome were rolled back.
+  bool rollbacks_excuse = false;
   // How much was at stake: a history in which nothing depends on anything satisfies everything.
   std::uint64_t counted = 0;       // transactions that happened
   std::uint64_t dependencies = 0;  // ww, wr and rw between them
@@ -124,18 +126,5 @@ struct TransactionReport {
 // to must outlive the call.
 [[nodiscard]] std::expected<TransactionReport, std::string> check_transactions(
     std::span<const ClientTransaction> history, const TransactionCheckOptions& options = {});
-
-// The other half of the checker: nothing if this order (positions in the history) holds every committed transaction and no
-// aborted one, each at most once, respects real time (or less), and shows each of them what it saw; otherwise what is wrong. It
-// shares nothing with the search, and is short enough to be believed.
-[[nodiscard]] std::optional<std::string> check_serial_order(std::span<const ClientTransaction> history,
-                                                            std::span<const std::uint32_t> order,
-                                                            DataType type = DataType::list,
-                                                            Level kept = Level::realtime);
-// Likewise for snapshot isolation. Each transaction stands in the order twice: where it reads, and where its writes take
-// effect. Between the two nobody else's take effect on a key that it writes.
-[[nodiscard]] std::optional<std::string> check_snapshot_order(std::span<const ClientTransaction> history,
-                                                              std::span<const std::uint32_t> order,
-                                                              DataType type, Level kept);
 
 }  // namespace reel::model

@@ -47,6 +47,20 @@ TEST(Transactions, G0) {
   expect(h, {"G0", ""});
 }
 
+TEST(Transactions, WhatWasReadUncommittedMayBeRolledBack) {
+  // A transaction without an outcome could be taken for committed where a dirty read explains all; or excuse a G0 of others.
+  History h;
+  h.add({h.write(1, 1), h.write(2, 1)});
+  h.add({h.write(1, 2), h.write(2, 2)}, Fate::unknown);
+  h.add({h.read(1, {1, 2}), h.read(2, {2, 1})});
+  expect(h, {"G0", "read-uncommitted"});
+  EXPECT_EQ(check(h).worst(Isolation::read_uncommitted), nullptr);
+  h.add({h.write(3, 1), h.write(4, 1)});
+  h.add({h.write(3, 2), h.write(4, 2)});
+  h.add({h.read(3, {1, 2}), h.read(4, {2, 1})});
+  expect(h, {"G0", ""});
+}
+
 TEST(Transactions, G1a) {
   // A write that never happened could be read.
   History h;

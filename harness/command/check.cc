@@ -370,7 +370,10 @@ Exit CheckCommand::check_transactions(const std::string& text, HistoryFormat of,
   if (json) {
     Json out = json_head(of, rules, judgement->verdict, transactions);
     out["skipped"] = count.skipped;
-    if (judgement->witness) out["witness"] = *judgement->witness;
+    if (judgement->witness) {
+      out["witness"] = *judgement->witness;
+      out["witness_of"] = model::name_of(judgement->witness_of);
+    }
     for (const model::AnomalyReport& each : report.anomalies) {
       out["anomalies"].push_back(
           {{"name", model::name_of(each.anomaly)}, {"transactions", each.transactions}, {"text", each.text}});
@@ -393,6 +396,10 @@ Exit CheckCommand::check_transactions(const std::string& text, HistoryFormat of,
     for (const model::AnomalyReport& each : report.anomalies) {
       fmt::print("{}: {}\n", model::name_of(each.anomaly), each.text);
     }
+    if (report.rollbacks_excuse)
+      fmt::print(
+          "read-uncommitted allows this, if transactions without an outcome were read and then rolled "
+          "back\n");
     if (!judgement->why_illegal.empty()) fmt::print("{}\n", judgement->why_illegal);
     if (judgement->first_bad) {
       fmt::print("first when T{} ended, line {}: {}\n", *judgement->first_bad,

@@ -1345,19 +1345,28 @@ class Histories(Contract):
         done = [(0, "[:w :x 1] [:w :y 1]"), (1, "[:w :x 2] [:w :y 2]"), (2, "[:r :x 1] [:r :y 2]")]
         path = self.write("history.edn", [f"{{:process {process} :type :{type_} :f :txn :value [{value}]}}"
                                           for type_ in ("invoke", "ok") for process, value in done])
-        for status, isolation in ((0, "read-committed"), (FINDING, "strict-serializable"), (FINDING, "snapshot-isolation")):
+        for status, isolation in ((0, "read-committed"), (FINDING, "strict-serializable"), (FINDING, "snapshot-isolation"),
+                                  (FINDING, "consistent-view")):
             shown = json.loads(self.check(status, "--model", "rw-register", "--isolation", isolation, "--json", path))
-            self.assertEqual(shown["weakest_violated"], ["repeatable-read", "snapshot-isolation"])
-            self.assertFalse([name for name in shown["strongest"] if "serializable" in name or "snapshot" in name])
+            self.assertEqual(shown["weakest_violated"], ["consistent-view"])
+            self.assertEqual(shown["strongest"], ["cursor-stability"])
         self.assertEqual(shown["reason"], "no order explains what was read and written by T0, T1, T2")
 
     def test_appends_that_nobody_read_conflict_all_the_same(self):
-        """Each missed the other, and both appended to z: in which order no cycle can say, and snapshots allow neither."""
+        """Each missed the other, and both appended to z: in which order no cycle can say, and either is a G-single."""
         done = [(0, "[:r :x []] [:append :y 1] [:append :z 1]"), (1, "[:r :y []] [:append :x 1] [:append :z 2]")]
         path = self.write("history.edn", [f"{{:process {process} :type :{type_} :f :txn :value [{value}]}}"
                                           for type_ in ("invoke", "ok") for process, value in done])
         shown = json.loads(self.check(FINDING, "--model", "list-append", "--isolation", "snapshot-isolation", "--json", path))
-        self.assertEqual((shown["strongest"], shown["first_bad"]["line"]), (["consistent-view"], 4))
+        self.assertEqual((shown["strongest"], shown["first_bad"]["line"]), (["cursor-stability"], 4))
+
+    def test_a_long_fork_has_its_witness(self):
+        """It has no snapshots: that its views are consistent could rest on nothing."""
+        done = [(0, "[:r :x 1] [:r :y nil]"), (1, "[:r :x nil] [:r :y 1]"), (2, "[:w :x 1]"), (3, "[:w :y 1]")]
+        path = self.write("history.edn", [f"{{:process {process} :type :{type_} :f :txn :value [{value}]}}"
+                                          for type_ in ("invoke", "ok") for process, value in done])
+        shown = json.loads(self.check(0, "--model", "rw-register", "--isolation", "consistent-view", "--json", path))
+        self.assertEqual((shown["witness_of"], shown["witness"]), ("consistent-view", [2, 0, 3, 1]))
 
     def test_snapshots_have_their_witness(self):
         """Write skew has no serial order: that it passes could rest on nothing."""

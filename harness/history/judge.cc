@@ -214,11 +214,12 @@ std::string no_order_explains(const std::vector<std::uint32_t>& transactions) {
 // What a search has to decide of this model, against which nothing was found; nothing: there is none for it, or cycles say all.
 std::optional<model::OrderRules> left_to_search(model::Isolation model, model::DataType type,
                                                 model::Anomalies found) {
-  // Without predicates only `internal` tells repeatable read from serializability.
-  const bool serial =
-      model == model::Isolation::repeatable_read && (found & model::set_of(model::Anomaly::internal)) == 0;
-  const auto rules = model::order_rules_of(serial ? model::Isolation::serializable : model);
-  return rules && (rules->snapshots || type == model::DataType::reg) ? rules : std::nullopt;
+  // No order explains that, and weak models allow it. Without predicates nothing else tells repeatable read from serializability.
+  if ((found & model::set_of(model::Anomaly::internal)) != 0) return std::nullopt;
+  const auto rules = model::order_rules_of(
+      model == model::Isolation::repeatable_read ? model::Isolation::serializable : model);
+  return rules && (rules->sight != model::Sight::serial || type == model::DataType::reg) ? rules
+                                                                                         : std::nullopt;
 }
 
 model::OrderSearch search(std::span<const model::ClientTransaction> history, model::OrderRules rules,
@@ -299,12 +300,14 @@ void find_first_bad(const TransactionHistory& history, model::Isolation wanted,
 }
 
 // An order that explains the history counts only if its replay has no complaint.
-void take_witness(std::vector<std::uint32_t> order, const std::optional<std::string>& complaint,
-                  TransactionJudgement& judgement) {
+void take_witness(std::vector<std::uint32_t> order, model::Isolation of,
+                  const std::optional<std::string>& complaint, TransactionJudgement& judgement) {
   judgement.verdict = complaint ? Verdict::unknown : Verdict::ok;
   judgement.why_unknown =
       complaint ? "the checker found an order that its own replay refuses: " + *complaint : "";
-  if (!complaint) judgement.witness = std::move(order);
+  if (complaint) return;
+  judgement.witness = std::move(order);
+  judgement.witness_of = of;
 }
 
 // The search decides what inference left open, from the strongest model on; an order for one will do for all that it
@@ -322,11 +325,12 @@ model::Isolation search_orders(std::span<const model::ClientTransaction> history
     if (judgement.report.violates(each) || std::ranges::any_of(proven, implies_it)) continue;
     if (!rules) {
       const auto serial = model::order_rules_of(each);  // of lists: inference has the order
-      if (!serial || !judgement.report.satisfies(each)) continue;
+      if (!serial || serial->sight != model::Sight::serial || !judgement.report.satisfies(each)) continue;
       proven.push_back(each);
       if (!model::implies(each, wanted) || judgement.witness) continue;
       const std::vector<std::uint32_t>& order = judgement.report.order;
-      take_witness(order, model::check_serial_order(history, order, options.type, serial->kept), judgement);
+      take_witness(order, each, model::check_serial_order(history, order, options.type, serial->kept),
+                   judgement);
       continue;
     }
     const model::OrderSearch found = search(history, *rules, options, judgement.report);
@@ -334,10 +338,8 @@ model::Isolation search_orders(std::span<const model::ClientTransaction> history
       proven.push_back(each);
       judgement.report.undecided &= ~model::forbidden_by(each);
       if (!model::implies(each, wanted) || judgement.witness) continue;
-      take_witness(found.order,
-                   rules->snapshots
-                       ? model::check_snapshot_order(history, found.order, options.type, rules->kept)
-                       : model::check_serial_order(history, found.order, options.type, rules->kept),
+      take_witness(found.order, each,
+                   model::check_order(history, found.order, options.type, *rules, judgement.report.assumed),
                    judgement);
     } else if (found.verdict == Verdict::illegal) {
       judgement.report.refuted.push_back(each);
@@ -348,7 +350,7 @@ model::Isolation search_orders(std::span<const model::ClientTransaction> history
       judgement.why_illegal = no_order_explains(found.contradictory);
     } else {
       judgement.report.unproven.push_back(each);
-      if (each != wanted) continue;
+      if (!model::implies(wanted, each) || judgement.verdict != Verdict::ok) continue;
       judgement.verdict = Verdict::unknown;
       judgement.why_unknown = "nothing speaks against it, and the budget of " +
                               std::to_string(options.steps_max) +

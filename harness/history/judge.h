@@ -64,6 +64,7 @@ struct TransactionJudgement {
   // ok, if an order explains it: those that happened, checked by replay. Each once if it is serial, else twice: for its
   // snapshot and its commit.
   std::optional<std::vector<std::uint32_t>> witness;
+  model::Isolation witness_of{};  // the model whose kind of order that is: the wanted one, or a stronger one
 };
 
 // Illegal if it shows what `wanted` forbids; and, where `wanted` is serializability or snapshot isolation, if no

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "io/ports/assert.h"
+#include "model/order_witness.h"
 
 namespace reel::harness {
 
