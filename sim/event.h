@@ -30,11 +30,16 @@ enum class EventKind : std::uint8_t {
   crash,
   pause,
   resume,
-  fault,    // a program started, struck or ended; not counted as an event
-  control,  // a function of the harness ran at a planned time; not counted as an event
-  note,     // something the harness put into the chain; not counted as an event
+  fault,    // a program started, struck or ended
+  control,  // a function of the harness ran at a planned time
+  note,     // something the harness put into the chain
 };
 [[nodiscard]] std::string_view name_of(EventKind kind);
+// Among World::events().
+[[nodiscard]] constexpr bool is_counted(EventKind kind) {
+  return kind != EventKind::resume && kind != EventKind::fault && kind != EventKind::control &&
+         kind != EventKind::note;
+}
 
 // One event after it was delivered, as traces and observers see it.
 struct EventRecord {

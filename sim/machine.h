@@ -114,7 +114,6 @@ struct World::Machine {
 template <class Step>
 void World::enter(Machine& machine, EventKind kind, std::uint64_t digest, Step&& step) {
   REEL_CHECK(in_step_ == nullptr && machine.host != nullptr);
-  ++events_;
   fold_event(kind, machine.id, digest);
   in_step_ = &machine;
   step(*machine.host);

@@ -253,11 +253,6 @@ std::expected<std::vector<std::byte>, std::string> decompress(std::span<const st
   return out;
 }
 
-bool is_counted(EventKind kind) {
-  return kind != EventKind::resume && kind != EventKind::fault && kind != EventKind::control &&
-         kind != EventKind::note;
-}
-
 }  // namespace
 
 TraceRecord abridge(const EventRecord& record) {

@@ -217,7 +217,6 @@ void World::die(Machine& machine, const CrashOrder& order) {
   machine.disk.crash(order.disk);
   machine.host.reset();
   if (order.cause) counters_.fire(*order.cause, machine.index);
-  ++events_;
   record(EventKind::crash, machine.id, digest_of(order));
   if (!order.restart_after) return;
   if (order.loops > 0) {
@@ -231,7 +230,6 @@ void World::pause(io::NodeId id) {
   Machine& stopped = machine(id);
   if (!stopped.running || stopped.paused) return;
   stopped.paused = true;
-  ++events_;
   record(EventKind::pause, id, stopped.life);
 }
 
@@ -613,6 +611,7 @@ void World::after_step(Machine& machine, EventKind kind, std::uint64_t digest) {
 }
 
 void World::fold_event(EventKind kind, io::NodeId machine, std::uint64_t digest) {
+  if (is_counted(kind)) ++events_;
   chain_.add(static_cast<std::uint64_t>(now_.ns));
   chain_.add((machine.value << 8) | static_cast<std::uint64_t>(kind));
   chain_.add(digest);

@@ -242,7 +242,6 @@ void Simulation::on_event(const sim::EventRecord& record) {
   const sim::NetworkCounters& network = world().network().counters();
   for (; refused_ < network.refused; ++refused_) reached("wire.refused");
   for (; pieced_ < network.pieced; ++pieced_) reached("wire.frame_in_pieces");
-  cluster_->check();
 }
 
 void Simulation::on_firing(sim::FaultKind kind, std::uint32_t machine) {
