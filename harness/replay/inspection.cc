@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "harness/simulation/byte_streams.h"
+#include "io/ports/hex.h"
 #include "node/describe.h"
 
 namespace reel::harness {
@@ -22,16 +23,21 @@ std::string name_of(NodeId machine) {
   return (machine.value < kFirstClient ? "node " : "client ") + std::to_string(machine.value);
 }
 
-std::string describe(const io::Parcel& parcel) {
-  if (parcel.is<ClientCall>()) return node::describe(parcel.get<ClientCall>());
-  if (parcel.is<ClientReply>()) return node::describe(parcel.get<ClientReply>());
-  if (!parcel.is<PeerBatch>()) return "";
+template <class Messages>
+std::string describe_messages(const Messages& messages) {
   std::string text;
-  for (const PeerMessage& message : parcel.get<PeerBatch>().messages) {
+  for (const PeerMessage& message : messages) {
     const std::string one = node::describe(message);
     text += (text.empty() ? "" : "; ") + (one.empty() ? "heartbeat" : one);
   }
   return text;
+}
+
+std::string describe(const io::Parcel& parcel) {
+  if (parcel.is<ClientCall>()) return node::describe(parcel.get<ClientCall>());
+  if (parcel.is<ClientReply>()) return node::describe(parcel.get<ClientReply>());
+  if (!parcel.is<PeerBatch>()) return "";
+  return describe_messages(parcel.get<PeerBatch>().messages);
 }
 
 // The number in front of `unit`, in nanoseconds; up to nine digits behind the point.
@@ -103,6 +109,39 @@ std::optional<NodeId> machine_by_name(const Simulation& simulation, std::string_
 
 namespace {
 
+// As a node's state names it.
+std::string session_of(const io::Parcel& call) {
+  const auto* append = call.is<ClientCall>() ? std::get_if<AppendCall>(&call.get<ClientCall>()) : nullptr;
+  return append == nullptr ? "" : " of session " + io::hex(append->session.high >> 32, 8) + "…";
+}
+
+// From it, or to it.
+std::string calls_of(const Traffic& traffic, NodeId machine) {
+  std::size_t count = 0;
+  std::string out;
+  for (const auto& [client, calls] : traffic.open_calls()) {
+    for (const Traffic::Call& call : calls) {
+      if (client != machine && call.to != machine) continue;
+      if (++count > kUnderWayMax) continue;
+      out += client == machine ? "  to " + name_of(call.to) : "  from " + name_of(client);
+      out += ": " + describe(call.body) + session_of(call.body) + "\n";
+    }
+  }
+  if (count > kUnderWayMax) out += "  ... and " + std::to_string(count - kUnderWayMax) + " more\n";
+  return "calls without an answer: " + std::to_string(count) + "\n" + out;
+}
+
+std::string unheard_by(const Traffic& traffic, NodeId machine) {
+  std::string out;
+  for (const auto& [link, messages] : traffic.unheard()) {
+    if (link.second != machine || messages.empty()) continue;
+    out += "in RPC from " + name_of(link.first) +
+           ", or lost: " + (messages.size() == Traffic::kUnheardMax ? "...; " : "") +
+           describe_messages(messages) + "\n";
+  }
+  return out;
+}
+
 // "node 1 -> node 2: cut by net.partition, 0 in flight": only those that do not deliver.
 std::string links_of(Simulation& simulation, NodeId machine) {
   sim::World& world = simulation.world();
@@ -151,8 +190,8 @@ std::string inspect(Simulation& simulation, NodeId machine) {
   out += "\n";
   for (const io::FileEntry& file : disk.files())
     out += "  " + file.name + " " + std::to_string(file.size) + " bytes\n";
-  out += "calls without an answer: " + std::to_string(world.network().open_calls(world.index_of(machine))) +
-         "\n";
+  out += calls_of(simulation.traffic(), machine);
+  out += unheard_by(simulation.traffic(), machine);
   out += links_of(simulation, machine);
   const std::vector<sim::World::UnderWay> coming = world.under_way(machine);
   out += "under way to it: " + std::to_string(coming.size()) + "\n";

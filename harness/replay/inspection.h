@@ -27,7 +27,7 @@ struct Moment {
 [[nodiscard]] std::optional<NodeId> machine_by_name(const Simulation& simulation, std::string_view name);
 
 // A machine, readable: whether it runs; of a replica everything that its node tells (node/describe.h); its disk; its links that
-// are cut or clogged; what is under way to it, and when it wakes.
+// are cut or clogged; calls from it or to it for which clients wait; what is under way to it, and when it wakes.
 [[nodiscard]] std::string inspect(Simulation& simulation, NodeId machine);
 
 // Says of each event in a few words what it was. Outlived by the simulation.

@@ -125,6 +125,28 @@ TEST(Inspect, TellsOfTheStreamsOfRpc) {
     EXPECT_TRUE(states.contains(words)) << words;
 }
 
+// Over RPC the world sees bytes alone, and nobody would seem to wait for anything; or what has arrived would be listed for ever.
+TEST(Inspect, TellsWhatIsSaidOverRpc) {
+  SimulationOptions options = harsh_appends(1);
+  options.nodes = 3;
+  options.wire = Wire::rpc;
+  options.setting = Setting::calm;
+  Simulation simulation(options);
+  std::vector<std::string> wanted{"or lost: vote", "  from client 101: ", "  to node ", " of session "};
+  bool all_arrived = false;
+  simulation.between_events([&] {
+    const std::string client = inspect(simulation, NodeId(101));
+    std::string all = client;
+    for (const NodeId node : simulation.replicas()) all += inspect(simulation, node);
+    std::erase_if(wanted, [&all](const std::string& words) { return all.contains(words); });
+    all_arrived =
+        wanted.empty() && client.contains("calls without an answer: 0") && !all.contains("in RPC from");
+    return !all_arrived;
+  });
+  (void)simulation.run();
+  EXPECT_TRUE(all_arrived) << ::testing::PrintToString(wanted);
+}
+
 // Inspecting a machine that is not there, or is down, must say so.
 TEST(Inspect, KnowsTheMachinesOfTheRun) {
   Simulation simulation(harsh_appends(1));

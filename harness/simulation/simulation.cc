@@ -80,6 +80,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   world().add_observer(this);
   world().counters().set_listener(this);
   add_nodes();
+  if (shape_.rpc) add_step_observer(&traffic_);
   add_clients();
   add_mischief();
   for (std::uint32_t group = 1; group <= total_; ++group) ledger_.describe(group, 0, voters_);

@@ -19,6 +19,7 @@
 #include "harness/simulation/shape.h"
 #include "harness/simulation/simulated_cluster.h"
 #include "harness/simulation/situations.h"
+#include "harness/simulation/traffic.h"
 #include "harness/simulation/workloads/bank_client.h"
 #include "harness/simulation/workloads/group_client.h"
 #include "harness/simulation/workloads/list_client.h"
@@ -85,6 +86,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   // What is to be held beside the oracles' own view: hears of every step of every replica. Outlives the run.
   void add_step_observer(node::StepObserver* observer) { cluster_->add_step_observer(observer); }
   void remove_step_observer(node::StepObserver* observer) { cluster_->remove_step_observer(observer); }
+  // Messages between nodes are in it only if the run has RPC: else the world knows better.
+  const Traffic& traffic() const { return traffic_; }
   const sim::FaultPlan& plan() const { return faults_->plan(); }
   const std::vector<NodeId>& replicas() const { return voters_; }
   const std::vector<NodeId>& clients() const { return clients_; }
@@ -178,6 +181,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   SimulationOptions options_;
   Between between_;
   segments::CompressionContext compression_{256u << 10};  // of all nodes
+  Traffic traffic_;                                       // outlives the hosts
   std::unique_ptr<SimulatedCluster> cluster_;
   Shape shape_;
   std::vector<NodeId> voters_;

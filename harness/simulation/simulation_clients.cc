@@ -277,7 +277,9 @@ void Simulation::add_client(NodeId id, sim::HostFactory factory, io::Rights more
   machine.id = id;
   machine.role = sim::MachineRole::client;
   machine.rights = machine.rights | more;
-  machine.factory = std::move(factory);
+  machine.factory = [this, id, program = std::move(factory)](io::Ports& ports) {
+    return traffic_.tap(id, ports, program);
+  };
   if (shape_.rpc) {
     machine.factory = [this, id, rights = machine.rights,
                        inner = std::move(machine.factory)](io::Ports& ports) -> std::unique_ptr<io::Host> {

@@ -1,0 +1,43 @@
+// What programs have said and wait for, as they see it: the simulated network knows of RPC only the bytes. For people who inspect a
+// run; nothing in the run depends on it.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "node/driver.h"
+#include "sim/world.h"
+
+namespace reel::harness {
+
+class Traffic final : public node::StepObserver {
+ public:
+  static constexpr std::size_t kUnheardMax = 16;  // of a link; the oldest are forgotten
+
+  struct Call {
+    io::CallId id;
+    NodeId to;
+    io::Parcel body;
+  };
+
+  // Makes the program of a client, and listens to its calls. What it gives must not outlive this.
+  [[nodiscard]] std::unique_ptr<io::Host> tap(NodeId client, io::Ports& ports,
+                                              const sim::HostFactory& program);
+  void on_step(const node::Node& node, const io::Now& now, const node::Event& event,
+               const node::Effects& effects) override;
+
+  // By client: those of its present life that have not ended, the oldest first.
+  const std::map<NodeId, std::vector<Call>>& open_calls() const { return open_calls_; }
+  // By sender and receiver, if steps are observed: what was sent since the last message that arrived. It is under way, or lost.
+  const std::map<std::pair<NodeId, NodeId>, std::deque<PeerMessage>>& unheard() const { return unheard_; }
+
+ private:
+  std::map<NodeId, std::vector<Call>> open_calls_;
+  std::map<std::pair<NodeId, NodeId>, std::deque<PeerMessage>> unheard_;
+};
+
+}  // namespace reel::harness
