@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <deque>
 #include <filesystem>
@@ -12,13 +11,12 @@
 
 #include "harness/campaign/workers.h"
 #include "io/ports/checksum.h"
+#include "io/ports/hex.h"
 
 namespace reel::harness {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-
-std::atomic<int> interrupted{0};
 
 class Campaign {
  public:
@@ -29,7 +27,6 @@ class Campaign {
   }
 
   std::expected<CampaignReport, std::string> run() {
-    interrupted = 0;
     if (auto opened = open_file(); !opened) return std::unexpected(opened.error());
     work([this] { return take_job(); },
          [this](const Job& job, RunRecord record) { done(job, std::move(record)); });
@@ -38,7 +35,7 @@ class Campaign {
       if (!std::filesystem::is_regular_file(kind.failure.trace, ignored)) kind.failure.trace.clear();
     }
     report_.wall_seconds = seconds_so_far();
-    report_.interrupted = interrupted != 0;
+    report_.interrupted = options_.interruptions() != 0;
     if (!broken_.empty()) return std::unexpected(broken_);
     return std::move(report_);
   }
@@ -57,20 +54,6 @@ class Campaign {
     }
   }
 
-  // What another build has run says nothing of this one. A sentence, unless this is the same run here.
-  std::string difference_to(const RunRecord& sample) {
-    std::optional<Job> job = Job{sample.seed, sample.respin};
-    std::string how;
-    work([&job] { return std::exchange(job, std::nullopt); },
-         [&](const Job&, const RunRecord& again) {
-           if (again.chain != sample.chain)
-             how = "is another run in this build: go on with the build that began it, or begin anew";
-           if (again.failure && again.failure->kind == FailureClass::crash)
-             how = "came to its end before, and now " + again.failure->text;
-         });
-    return how.empty() ? how : fmt::format("seed {} of '{}' {}", sample.seed, options_.file, how);
-  }
-
   std::expected<void, std::string> open_file() {
     if (options_.file.empty()) return {};
     if (!options_.resume) {
@@ -82,12 +65,16 @@ class Campaign {
     }
     auto content = read_campaign(options_.file);
     if (!content) return std::unexpected(content.error());
+    // What other code has passed says nothing of this.
+    if (content->head.sources != source_digest()) {
+      return std::unexpected(
+          "'" + options_.file +
+          "' was run from other sources: go on with the build that began it, or begin anew");
+    }
     auto opened = CampaignFile::resume(options_.file, *content);
     if (!opened) return std::unexpected(opened.error());
     file_.emplace(*std::move(opened));
     options_.simulation = content->head.simulation;
-    const std::string difference = content->sample ? difference_to(*content->sample) : "";
-    if (!difference.empty()) return std::unexpected(difference);
     options_.seeds = content->head.seeds;
     options_.strategy = content->head.strategy;
     next_ = options_.seeds.first;
@@ -106,7 +93,7 @@ class Campaign {
       recordings_.pop_front();
       return job;
     }
-    if (interrupted != 0) return std::nullopt;
+    if (options_.interruptions() != 0) return std::nullopt;
     if (options_.minutes > 0 && seconds_so_far() > options_.minutes * 60) return std::nullopt;
     if (options_.failures_max != 0 && report_.failures - report_.resumed.failures >= options_.failures_max)
       return std::nullopt;
@@ -155,15 +142,23 @@ class Campaign {
     recordings_.push_back({record.seed, record.respin, false, recorded});
   }
 
+  // Campaigns may share the directory: with other options a seed is another run.
   std::string trace_of(const Job& job) const {
-    const std::string respin = job.respin == 0 ? "" : "-" + std::to_string(job.respin);
-    return options_.trace_directory + "/seed-" + std::to_string(job.seed) + respin + ".trace";
+    std::string name = "seed-" + std::to_string(job.seed);
+    if (job.respin != 0) name += "-" + std::to_string(job.respin);
+    if (const auto options = options_.simulation.to_map(); options != SimulationOptions().to_map()) {
+      io::Hasher hasher;
+      for (const auto& [key, value] : options)
+        hasher.add(std::as_bytes(std::span(key))).add(std::as_bytes(std::span(value)));
+      name += "." + io::hex(hasher.value() >> 32, 8);
+    }
+    return options_.trace_directory + "/" + name + ".trace";
   }
 
   bool tick() {
     report_.wall_seconds = seconds_so_far();
     if (progress_) progress_(report_);
-    return interrupted < 2;
+    return options_.interruptions() < 2;
   }
 
   CampaignOptions options_;
@@ -179,16 +174,6 @@ class Campaign {
   std::map<std::string, std::string> recorded_;  // by signature
   CampaignReport report_;
 };
-
-bool is_the_same_here(const SimulationOptions& options, const Play& play, const RunRecord& sample) {
-  std::optional<Job> job = Job{sample.seed, sample.respin};
-  bool same = false;
-  Workers(options, play, {})
-      .run([&job] { return std::exchange(job, std::nullopt); },
-           [&](const Job&, const RunRecord& again) { same = again.chain == sample.chain; },
-           [] { return true; });
-  return same;
-}
 
 void name_missing_shards(const std::vector<SeedRange>& ranges, std::vector<std::string>& gaps) {
   std::map<std::tuple<std::uint64_t, std::uint64_t, std::uint32_t>, std::set<std::uint32_t>> given;
@@ -211,16 +196,13 @@ Job job_for(std::uint64_t seed, std::uint64_t respin) {
   return {seed, respin, seed % kRepeatOneIn == place};
 }
 
-void interrupt_campaign() { ++interrupted; }
-
 std::expected<CampaignReport, std::string> run_campaign(
     const CampaignOptions& options, const std::function<void(const CampaignReport&)>& progress) {
   return Campaign(options, progress).run();
 }
 
-std::expected<CampaignReport, std::string> merge_campaigns(const std::vector<std::string>& files,
-                                                           const Play& play) {
-  std::string ours, foreign;  // a file of each kind
+std::expected<CampaignReport, std::string> merge_campaigns(const std::vector<std::string>& files) {
+  std::string sources;  // of the first
   std::optional<CampaignContent> merged;
   std::vector<std::string> gaps;
   std::vector<SeedRange> ranges;
@@ -235,14 +217,13 @@ std::expected<CampaignReport, std::string> merge_campaigns(const std::vector<std
     if (seeds.last != kNoLastSeed && content->runs < seeds.count())
       gaps.push_back(fmt::format("'{}' has {} of its {} seeds", path, content->runs, seeds.count()));
     if (seeds.last == kNoLastSeed && content->runs == 0) gaps.push_back("'" + path + "' has no run");
-    if (play && files.size() > 1 && content->sample)
-      (is_the_same_here(content->head.simulation, play, *content->sample) ? ours : foreign) = path;
+    if (!merged) sources = content->head.sources;
+    if (content->head.sources != sources)
+      gaps.push_back(fmt::format("'{}' was run from other sources than '{}'", path, files.front()));
     merged = *std::move(content);
   }
   if (!merged) return std::unexpected("there is nothing to merge");
   name_missing_shards(ranges, gaps);
-  if (!ours.empty() && !foreign.empty())
-    gaps.push_back(fmt::format("'{}' was run by another build than '{}'", foreign, ours));
   merged->report.gaps = std::move(gaps);
   return std::move(merged->report);
 }

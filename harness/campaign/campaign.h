@@ -30,6 +30,8 @@ struct CampaignOptions {
   std::string file;                     // keeps what was found (campaign_file.h); empty: nowhere
   bool resume = false;                  // the file exists, and the campaign is the one that it names
   Play play = simulate;
+  // How often it was told to stop: once, after the runs that are under way; twice, without them.
+  std::function<int()> interruptions = [] { return 0; };
 };
 
 // `progress` is called several times a second; it may be empty. The error is a sentence about the file.
@@ -39,12 +41,8 @@ struct CampaignOptions {
 // How a campaign runs this seed: of 1 to 20 one twice, of 21 to 40 one, and so on; for each respin another one.
 [[nodiscard]] Job job_for(std::uint64_t seed, std::uint64_t respin);
 
-// Several campaigns of the same options as one. The error is a sentence. With `play`, one run of each file is made again: if that is
-// the same for some and not for others, they are of different builds, which is a gap. Builds that differ in other runs only pass.
+// Several campaigns of the same options as one. The error is a sentence. Files from different sources are a gap.
 [[nodiscard]] std::expected<CampaignReport, std::string> merge_campaigns(
-    const std::vector<std::string>& files, const Play& play = {});
-
-// Makes a running campaign stop after the seeds that are under way; the second time at once, without them. Async-signal-safe.
-void interrupt_campaign();
+    const std::vector<std::string>& files);
 
 }  // namespace reel::harness

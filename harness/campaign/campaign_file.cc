@@ -29,6 +29,7 @@ std::string head_line(const CampaignHead& head) {
   json["shard"] = head.seeds.shard;
   json["shards"] = head.seeds.shards;
   json["strategy"] = name_of(head.strategy);
+  json["sources"] = head.sources;
   json["options"] = head.simulation.to_map();
   return json.dump();
 }
@@ -54,6 +55,9 @@ std::expected<CampaignHead, std::string> parse_head(std::string_view line) {
   const auto strategy = named.is_string() ? strategy_by_name(named.get<std::string>()) : std::nullopt;
   if (!strategy) return std::unexpected("its strategy is none that this build knows");
   head.strategy = *strategy;
+  const Json sources = json.value("sources", Json(""));
+  if (!sources.is_string()) return std::unexpected("the digest of its sources is not a text");
+  head.sources = sources.get<std::string>();
   if (!json.contains("options") || !json["options"].is_object()) return std::unexpected("it has no options");
   std::map<std::string, std::string> options;
   for (const auto& [key, value] : json["options"].items()) {
@@ -101,9 +105,6 @@ std::expected<CampaignContent, std::string> read_campaign(const std::string& pat
     const std::uint64_t fresh = content.report.add(*record);
     if (content.head.strategy == Strategy::novelty)
       content.novelty.learn(record->seed, record->respin, fresh);
-    const bool repeats = !record->failure || record->failure->kind == FailureClass::safety ||
-                         record->failure->kind == FailureClass::liveness;
-    if (repeats && !content.sample) content.sample = *record;
     ++content.runs;
     content.whole_bytes += line.size() + 1;
   }

@@ -34,20 +34,23 @@ struct SeedRange {
   bool operator==(const SeedRange&) const = default;
 };
 
+// Of the sources that decide what a seed's run is, as they were when this program was built; the same with every compiler.
+[[nodiscard]] const char* source_digest();
+
 struct CampaignHead {
   SimulationOptions simulation;  // its seed means nothing
   SeedRange seeds;
   Strategy strategy = Strategy::uniform;
+  std::string sources = source_digest();  // empty: the file does not say
 };
 
 struct CampaignContent {
   CampaignHead head;
   CampaignReport report;
-  NoveltySearch novelty;            // as these runs have left it
-  std::optional<RunRecord> sample;  // its first run that neither died nor was another the second time
-  std::vector<std::string> names;   // of marks, as the file numbers them
-  std::uint64_t runs = 0;           // in this file
-  std::uint64_t whole_bytes = 0;    // up to the last whole line
+  NoveltySearch novelty;           // as these runs have left it
+  std::vector<std::string> names;  // of marks, as the file numbers them
+  std::uint64_t runs = 0;          // in this file
+  std::uint64_t whole_bytes = 0;   // up to the last whole line
 };
 // Adds its runs to those of `so_far`. The error is a sentence that names the line.
 [[nodiscard]] std::expected<CampaignContent, std::string> read_campaign(const std::string& path,

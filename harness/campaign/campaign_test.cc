@@ -94,6 +94,10 @@ class CampaignFiles : public ::testing::Test {
   void write(const std::string& name, const std::string& bytes) const {
     std::ofstream(file(name), std::ios::binary) << bytes;
   }
+  void make_older(const std::string& name) const {
+    std::string bytes = content(name);
+    write(name, bytes.replace(bytes.find(source_digest()), 3, "old"));
+  }
 
   std::filesystem::path directory_;
 };
@@ -400,40 +404,42 @@ TEST_F(CampaignFiles, GoOnWithTheirOwnBuildOnly) {
   CampaignOptions options = campaign_of(3);
   options.file = file("a");
   (void)run(options);
+  make_older("a");
   const std::string before = content("a");
   options.resume = true;
-  options.play = [](const SimulationOptions& one) {
-    RunReport report = pretend(one);
-    ++report.chain;
-    return report;
-  };
   const auto resumed = run_campaign(options, {});
   ASSERT_FALSE(resumed.has_value());
-  EXPECT_NE(resumed.error().find("another run in this build"), std::string::npos) << resumed.error();
+  EXPECT_NE(resumed.error().find("from other sources"), std::string::npos) << resumed.error();
   EXPECT_EQ(content("a"), before);
 }
 
 // A machine with yesterday's build would vouch for its share of the seeds.
 TEST_F(CampaignFiles, OfAnotherBuildAreAGap) {
-  const Play older = [](const SimulationOptions& one) {
-    RunReport report = failing(pretend(one), "log-order", "mended since");
-    ++report.chain;
-    return report;
-  };
-  const auto shard = [&](std::uint32_t number, const Play& play, const std::string& name) {
-    CampaignOptions options = campaign_of(4, play);
+  for (const std::uint32_t number : {1u, 2u}) {
+    CampaignOptions options = campaign_of(4);
     options.seeds.shard = number;
     options.seeds.shards = 2;
-    options.file = file(name);
+    options.file = file(std::to_string(number));
     (void)run(options);
-    return options.file;
-  };
-  const std::string one = shard(1, pretend, "one"), two = shard(2, pretend, "two"),
-                    old = shard(2, older, "old");
-  EXPECT_TRUE(merge_campaigns({one, two}, pretend).value().gaps.empty());
-  EXPECT_TRUE(merge_campaigns({one, two}, older).value().gaps.empty()) << "any build may add them up";
-  EXPECT_EQ(merge_campaigns({one, old}, pretend).value().gaps,
-            std::vector<std::string>{"'" + old + "' was run by another build than '" + one + "'"});
+  }
+  const auto gaps = [this] { return merge_campaigns({file("1"), file("2")}).value().gaps; };
+  EXPECT_TRUE(gaps().empty());
+  make_older("2");
+  EXPECT_EQ(gaps(), std::vector{"'" + file("2") + "' was run from other sources than '" + file("1") + "'"});
+  make_older("1");
+  EXPECT_TRUE(gaps().empty()) << "any build may add them up";
+}
+
+// Whoever kills a worker would make a good seed fail; or a run that always takes all memory would be tried for ever.
+TEST_F(CampaignFiles, AKillCountsWhenItComesAgain) {
+  const CampaignReport report = run(campaign_of(6, [this](const SimulationOptions& options) {
+    const bool once = options.seed == 6 && std::filesystem::create_directory(file("killed"));
+    if (once || options.seed == 2) (void)raise(SIGKILL);
+    return pretend(options);
+  }));
+  EXPECT_EQ(report.seeds, 6u);
+  ASSERT_EQ(report.failures, 1u);
+  EXPECT_EQ(report.failing.begin()->second.seed, 2u);
 }
 
 // Two that write into one file leave nothing that can be read.
@@ -456,8 +462,22 @@ TEST_F(CampaignFiles, OnlyTracesThatAreThereAreNamed) {
     CampaignOptions options = campaign_of(3, break_rules);
     options.simulation.cuts.storm = io::milliseconds(500);
     options.trace_directory = possible ? directory_.string() : file("none");
-    EXPECT_EQ(run(options).failing.begin()->second.failure.trace, possible ? file("seed-3.trace") : "");
+    EXPECT_EQ(run(options).failing.begin()->second.failure.trace.empty(), !possible);
   }
+}
+
+// One campaign would overwrite the trace that the report of another names.
+TEST_F(CampaignFiles, TracesOfOtherOptionsHaveOtherNames) {
+  CampaignOptions options = campaign_of(3, break_rules);
+  options.trace_directory = directory_.string();
+  std::set<std::string> names{run(options).failing.begin()->second.failure.trace};
+  EXPECT_EQ(*names.begin(), file("seed-3.trace"));
+  for (const int storm_ms : {400, 500}) {
+    options.simulation.cuts.storm = io::milliseconds(storm_ms);
+    names.insert(run(options).failing.begin()->second.failure.trace);
+  }
+  EXPECT_EQ(names.size(), 3u);
+  for (const std::string& name : names) EXPECT_TRUE(std::filesystem::exists(name)) << name;
 }
 
 // A file that is damaged, or no campaign at all, would crash the reader or be counted as runs.

@@ -1,5 +1,6 @@
 #include "harness/campaign/workers.h"
 
+#include <fmt/core.h>
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -139,7 +140,9 @@ Workers::Worker Workers::start() {
 }
 
 bool Workers::hand_out(Worker& worker, const Next& next) {
-  worker.job = next();
+  worker.was_killed_before = !killed_.empty();
+  worker.job = worker.was_killed_before ? killed_.front() : next();
+  if (worker.was_killed_before) killed_.pop_front();
   if (!worker.job) return false;
   const std::string order = order_of(*worker.job);
   // If it has died meanwhile, its reports end.
@@ -152,12 +155,7 @@ bool Workers::hear(Worker& worker, const Done& done) {
   const ssize_t got = read(worker.reports, buffer, sizeof buffer);
   if (got < 0 && (errno == EINTR || errno == EAGAIN)) return true;
   if (got <= 0) {
-    if (worker.job) {
-      const Job job = *worker.job;
-      done(job, bury(worker));
-    } else {
-      dismiss(worker);
-    }
+    bury(worker, done);
     return false;
   }
   worker.bytes.append(buffer, static_cast<std::size_t>(got));
@@ -172,11 +170,17 @@ bool Workers::hear(Worker& worker, const Done& done) {
 }
 
 // What its death says of the run that it was at.
-RunRecord Workers::bury(Worker& worker) {
+void Workers::bury(Worker& worker, const Done& done) {
+  const int status = dismiss(worker);
+  if (!worker.job) return;
+  if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL && !worker.was_killed_before) {
+    fmt::print(stderr, "the process of seed {} was killed from outside: it runs once more\n",
+               worker.job->seed);
+    return killed_.push_back(*worker.job);
+  }
   RunRecord record;
   record.seed = worker.job->seed;
   record.respin = worker.job->respin;
-  const int status = wait_for_end(worker.process);
   std::string words = worker.bytes.substr(0, worker.bytes.find('\n'));
   std::string how = WIFSIGNALED(status) ? std::string("died: ") + strsignal(WTERMSIG(status))
                                         : "ended with status " + std::to_string(WEXITSTATUS(status));
@@ -191,15 +195,13 @@ RunRecord Workers::bury(Worker& worker) {
                     "process | " + how + (where.empty() ? "" : " | " + where),
                     "the process " + how + (where.empty() ? "" : ", at " + where),
                     {}};
-  close(worker.orders);
-  close(worker.reports);
-  return record;
+  done(*worker.job, std::move(record));
 }
 
-void Workers::dismiss(Worker& worker) {
+int Workers::dismiss(Worker& worker) {
   close(worker.orders);
   close(worker.reports);
-  (void)wait_for_end(worker.process);
+  return wait_for_end(worker.process);
 }
 
 void Workers::run(const Next& next, const Done& done, const std::function<bool()>& tick) {

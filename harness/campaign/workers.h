@@ -1,5 +1,6 @@
 // Workers: processes that run what they are told, one run after the other, and tell what came of it. A run that dies or never
-// ends takes its worker with it and nothing else; the next run gets a new one.
+// ends takes its worker with it and nothing else; the next run gets a new one. SIGKILL comes from outside, from an operator
+// or a kernel short of memory: it is held against a run only when it meets that one twice.
 #pragma once
 
 #include <sys/types.h>
@@ -59,18 +60,21 @@ class Workers {
     RunLineReader reader = {};
     std::string bytes = {};
     std::optional<Job> job = {};
+    bool was_killed_before = false;  // at this job, another worker
   };
   Worker start();
   bool hand_out(Worker& worker, const Next& next);
   // False: it is gone.
   bool hear(Worker& worker, const Done& done);
-  RunRecord bury(Worker& worker);
-  void dismiss(Worker& worker);
+  void bury(Worker& worker, const Done& done);
+  // Gives its status, as waitpid does.
+  static int dismiss(Worker& worker);
 
   SimulationOptions options_;
   Play play_;
   WorkerLimits limits_;
   std::vector<Worker> workers_;
+  std::deque<Job> killed_;  // to be handed out again
 };
 
 }  // namespace reel::harness

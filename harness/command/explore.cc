@@ -1,13 +1,13 @@
 #include <fmt/core.h>
 
 #include <chrono>
-#include <csignal>
 #include <memory>
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
 #include "harness/command/output_file.h"
 #include "harness/process/huge_pages.h"
+#include "harness/process/interruption.h"
 #include "harness/process/progress.h"
 #include "harness/replay/exploration.h"
 #include "harness/replay/recording.h"
@@ -15,8 +15,6 @@
 
 namespace reel::harness {
 namespace {
-
-volatile std::sig_atomic_t interrupted = 0;
 
 using WallClock = std::chrono::steady_clock;
 
@@ -61,7 +59,7 @@ explorer::Exploration ExploreCommand::search(double& seconds) const {
       shown = now;
       show(line_of(progress, now));
     }
-    return interrupted == 0 && now < minutes * 60;
+    return interruptions() == 0 && now < minutes * 60;
   };
   explorer::Exploration found = explorer::explore(bounds, limits);
   seconds = seconds_since(start);
@@ -100,7 +98,7 @@ std::string ExploreCommand::claim(const explorer::Exploration& found) const {
   }
   return fmt::format("not exhausted ({}): every interleaving of at most {} steps, of {}",
                      found.end != explorer::End::stopped ? "out of memory; see --memory"
-                     : interrupted != 0                  ? "interrupted"
+                     : interruptions() != 0              ? "interrupted"
                                                          : "out of time",
                      found.progress.depth, within);
 }
@@ -164,12 +162,11 @@ Exit ExploreCommand::tell(const explorer::Exploration& found, double seconds) co
     print(found, seconds);
   }
   if (!found.acts.empty()) {
-    demand_room_for(OutputKind::trace, trace);
     if (const auto written = write_trace(trace_of({bounds, found.acts}), trace); !written)
       refuse(written.error());
   }
   if (found.end == explorer::End::violated) return Exit::finding;
-  return interrupted != 0 ? Exit::interrupted : Exit::ok;
+  return interruptions() != 0 ? Exit::interrupted : Exit::ok;
 }
 
 // Smaller bounds first, one thing more at a time: so at the end stands the largest that was exhausted.
@@ -195,15 +192,15 @@ Exit ExploreCommand::climb() const {
     ++(crash ? step.bounds.crashes : step.bounds.entries);
   }
   fmt::print("{}\n", exhausted);
-  return interrupted != 0 ? Exit::interrupted : Exit::ok;
+  return interruptions() != 0 ? Exit::interrupted : Exit::ok;
 }
 
 Exit ExploreCommand::run() const {
   if (const auto good = bounds.check(); !good) misuse(good.error());
   if (memory == 0 || memory > 4096) misuse("--memory is 1 to 4096 GiB");
   if (minutes <= 0) misuse("--minutes must be above 0");
-  std::signal(SIGINT, [](int) { interrupted = 1; });
-  std::signal(SIGTERM, [](int) { interrupted = 1; });
+  demand_room_for(OutputKind::trace, trace);
+  count_interruptions();
   if (ladder) return climb();
   double seconds = 0;
   const explorer::Exploration found = search(seconds);

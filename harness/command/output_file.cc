@@ -30,4 +30,14 @@ void demand_room_for(OutputKind kind, const std::string& path) {
   if (begins != magic) refuse(cannot + "it exists, and is no " + what + "; name another file");
 }
 
+bool is_one_file(const std::string& path, const std::string& other) {
+  if (path.empty() || other.empty()) return false;
+  std::error_code ignored;
+  const auto resolved = [&ignored](const std::string& each) {
+    return weakly_canonical(std::filesystem::absolute(each, ignored), ignored);
+  };
+  return std::filesystem::equivalent(path, other, ignored) ||
+         (!resolved(path).empty() && resolved(path) == resolved(other));
+}
+
 }  // namespace reel::harness

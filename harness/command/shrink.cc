@@ -2,9 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <atomic>
-#include <csignal>
-#include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -12,6 +9,7 @@
 #include "harness/command/command.h"
 #include "harness/command/output_file.h"
 #include "harness/command/simulation_flags.h"
+#include "harness/process/interruption.h"
 #include "harness/process/progress.h"
 #include "harness/replay/exploration.h"
 #include "harness/replay/recording.h"
@@ -19,13 +17,6 @@
 
 namespace reel::harness {
 namespace {
-
-std::atomic<int> interruptions{0};
-
-// Candidates inherit it, and so do not die of a terminal's Ctrl-C. Two may be meant as one: timeout(1) sends them so.
-void interrupt_shrinking(int /*signal*/) {
-  if (++interruptions > 2) std::_Exit(static_cast<int>(Exit::interrupted));
-}
 
 struct ShrinkCommand {
   SimulationFlags flags;
@@ -146,10 +137,9 @@ Exit ShrinkCommand::run() const {
   }
   const Trial failing = trial();
   demand_room_for(OutputKind::trace, where());
-  std::signal(SIGINT, interrupt_shrinking);
-  std::signal(SIGTERM, interrupt_shrinking);
+  count_interruptions();
   ShrinkOptions options;
-  options.interrupted = [] { return interruptions != 0; };
+  options.interrupted = [] { return interruptions() != 0; };
   options.runs_max = runs;
   options.seconds_max = runs != 0 ? 0 : seconds;
   options.jobs = processes_of(jobs);
@@ -172,7 +162,7 @@ Exit ShrinkCommand::run() const {
     if (!recorded) refuse(recorded.error());
   }
   print(*shrunk);
-  return interruptions != 0 ? Exit::interrupted : Exit::ok;
+  return interruptions() != 0 ? Exit::interrupted : Exit::ok;
 }
 
 }  // namespace

@@ -1,7 +1,6 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
-#include <csignal>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -12,6 +11,7 @@
 #include "harness/command/command.h"
 #include "harness/command/output_file.h"
 #include "harness/command/simulation_flags.h"
+#include "harness/process/interruption.h"
 #include "harness/process/progress.h"
 #include "harness/replay/exploration.h"
 #include "harness/replay/recording.h"
@@ -186,6 +186,7 @@ CampaignOptions SimCommand::campaign() const {
   parse_shard(shard, options.seeds);
   if (resume.empty() && options.seeds.count() == 0) misuse("--shard " + shard + " has none of so few seeds");
   options.strategy = which.known_strategy();
+  options.interruptions = interruptions;
   options.minutes = minutes;
   options.jobs = processes_of(jobs);
   options.failures_max = failures;
@@ -247,7 +248,7 @@ Exit SimCommand::run() const {
     if (!of_campaigns.empty()) misuse(of_campaigns + " is for campaigns: give --seeds, which may be one");
     if (trace.empty() && (!marks.empty() || last_events != 0))
       misuse("--mark and --last shape a recording: give --trace");
-    if (!trace.empty() && trace == junit) misuse("--trace and --junit name the same file");
+    if (is_one_file(trace, junit)) misuse("--trace and --junit name the same file");
     demand_room_for(OutputKind::trace, trace);
     demand_room_for(OutputKind::junit, junit);
     return like.empty() ? run_one(which.of_seed(flags.options())) : run_like();
@@ -256,11 +257,11 @@ Exit SimCommand::run() const {
   if (!trace.empty())
     misuse("--trace records one run: give --seed; for failing runs of a campaign use --traces");
   const CampaignOptions options = campaign();
+  if (is_one_file(file, junit)) misuse("--junit names the campaign's file");
   demand_room_for(OutputKind::junit, junit);
   // If this one is killed, an old report must not pass for its own.
   if (!junit.empty()) std::ofstream(junit, std::ios::trunc).close();
-  std::signal(SIGINT, [](int) { interrupt_campaign(); });
-  std::signal(SIGTERM, [](int) { interrupt_campaign(); });
+  count_interruptions();
   Display display;
   const auto report = run_campaign(options, [&display](const CampaignReport& so_far) { display(so_far); });
   show_done();
@@ -279,7 +280,7 @@ Exit SimCommand::run() const {
 
 Exit MergeCommand::run() const {
   demand_room_for(OutputKind::junit, junit);
-  auto merged = merge_campaigns(files, simulate);
+  auto merged = merge_campaigns(files);
   if (!merged) refuse(merged.error());
   for (const std::string& gap : merged->gaps) fmt::print(stderr, "not the whole campaign: {}\n", gap);
   if (partial) merged->gaps.clear();
@@ -330,8 +331,8 @@ void add_sim(CLI::App& app, Run& run) {
   CLI::App* merge = command->add_subcommand("merge", "Several campaign files as one report");
   merge->footer(
       "Example: reel sim merge one.campaign two.campaign three.campaign --json\n\n"
-      "Exit status: as of `reel sim`; 1 also if shards or seeds are missing, or if one run of each "
-      "file,\nmade again, shows that some are of this build and some are not.");
+      "Exit status: as of `reel sim`; 1 also if shards or seeds are missing, or if the files are\nfrom "
+      "different sources of Reel.");
   auto merging = std::make_shared<MergeCommand>();
   merge->add_option("FILE", merging->files, "campaign files, of the same options")->required();
   merge->add_flag("--json", merging->json, "end with one JSON object");
@@ -339,7 +340,7 @@ void add_sim(CLI::App& app, Run& run) {
                   "also print which fault struck in which phase and role of a replica");
   merge->add_option("--junit", merging->junit, "write a report of JUnit's XML into this file");
   merge->add_flag("--partial", merging->partial,
-                  "shards or seeds that are missing, or of another build, are no failure");
+                  "shards or seeds that are missing, or from other sources, are no failure");
   command->require_subcommand(0, 1);
   command->callback([state, merging, command, merge, choose_the_run, &run] {
     state->of_the_run = given_among(choose_the_run);

@@ -152,7 +152,7 @@ class Campaigns(Contract):
         before = campaign.read_bytes()
         self.succeeds("sim", "merge", campaign, "--junit", report)
         for command in (["sim", "merge", campaign, "--junit"], ["sim", "--resume", campaign, "--junit"],
-                        ["sim", "--seed", 5, "--trace"], ["shrink", "--seed", 5, "--out"]):
+                        ["sim", "--seed", 5, "--trace"], ["shrink", "--seed", 5, "--out"], ["explore", "--trace"]):
             self.refused(FINDING, ["name another file"], *command, campaign)
             self.refused(FINDING, ["cannot write", "No such file"], *command, self.directory / "no" / "where")
         self.assertEqual(campaign.read_bytes(), before)
@@ -174,6 +174,9 @@ class Campaigns(Contract):
     def test_nothing_is_run_for_nothing(self):
         """Hours could end without a report, or pass because there was no seed or no fault in them."""
         self.refused(FINDING, "cannot write", *self.CALM, "--minutes", 60, "--junit", self.directory / "none" / "report.xml")
+        twice = [self.directory / "both", "--junit", f"{self.directory}/./both"]
+        self.refused(USAGE, "the same file", "sim", "--seed", 5, "--trace", *twice)
+        self.refused(USAGE, "the campaign's file", "sim", "--file", *twice)
         self.refused(USAGE, "has none of", "sim", "--seeds", "1..1", "--shard", "3/5")
         self.refused(USAGE, "no faults", *self.CALM, "--faults", "disk")
 
