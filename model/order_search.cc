@@ -93,8 +93,9 @@ class Search {
     std::vector<std::uint32_t> choices;                               // in which it is the second
     std::size_t begun = kNotYet;                                      // in order_
     bool committed = false;
-    bool wanted[2] = {};       // its beginning, its commit: among the goals
-    std::uint64_t met_in = 0;  // the last walk through ancestors that came here
+    bool wanted[2] = {};                 // its beginning, its commit: among the goals
+    std::uint64_t met_in = 0;            // the last walk through ancestors that came here
+    std::vector<std::uint32_t> may_see;  // versions, ascending: it depends on nobody who overwrote them
   };
   // Two writers of a key: the first commits before the second begins.
   struct Pair {
@@ -278,16 +279,23 @@ class Search {
 
   // ---- views
 
-  // Of the last in the order: the cycle by which it depends on a write that it has not seen; nothing if there is none. The
-  // fewer guesses it has the more it teaches, so dependencies that are none are followed first.
+  // Of the last in the order: the cycle by which it depends on a write that it has not seen; nothing if there is none.
   std::vector<Goal> find_missed_write(std::uint32_t reader) {
-    std::map<std::uint32_t, const Version*> stale;  // by key
-    std::size_t since = members_[reader].begun;
     for (const Read& read : members_[reader].reads) {
       const Version& version = versions_[read.version];
-      if (version.overwritten < members_[reader].begun) stale[version.key] = &version;
-      since = std::min(since, version.overwritten);
+      if (version.overwritten >= members_[reader].begun) continue;
+      if (walk_to_an_overwriter(reader, read.version))
+        return way_to_the_reader({reader, true, {version.writer, ancestors_.back().member}});
+      for (const Ancestor& each : ancestors_) {
+        std::vector<std::uint32_t>& known = members_[each.member].may_see;
+        known.insert(std::ranges::lower_bound(known, read.version), read.version);
+      }
     }
+    return {};
+  }
+
+  // True: the last of ancestors_ is one. The fewer guesses a way has the more it teaches, so the other dependencies come first.
+  bool walk_to_an_overwriter(std::uint32_t reader, std::uint32_t version) {
     ++walks_;
     ancestors_.clear();
     for (to_visit_.assign(1, {reader}); !to_visit_.empty(); ++found_.steps) {
@@ -295,16 +303,16 @@ class Search {
       to_visit_.pop_front();
       if (ancestor.member == kNoMember) continue;
       Member& member = members_[ancestor.member];
-      if (member.begun < since || std::exchange(member.met_in, walks_) == walks_) continue;
+      if (member.begun < versions_[version].overwritten || std::exchange(member.met_in, walks_) == walks_)
+        continue;
+      if (std::ranges::binary_search(member.may_see, version)) continue;
       ancestors_.push_back(ancestor);
-      for (const Write& write : member.writes) {
-        const auto read = stale.find(write.key);
-        if (ancestor.member != reader && read != stale.end() && read->second->overwritten <= member.begun)
-          return way_to_the_reader({reader, true, {read->second->writer, ancestor.member}});
-      }
+      if (ancestor.member != reader &&
+          std::ranges::count(member.writes, versions_[version].key, &Write::key) > 0)
+        return true;
       visit_parents_of_the_last();
     }
-    return {};
+    return false;
   }
 
   void visit_parents_of_the_last() {
@@ -360,6 +368,7 @@ class Search {
       lower(processes_[member.process], member.place_in_process);
       if (member.begun != order_.size()) continue;
       member.begun = kNotYet;
+      member.may_see.clear();
       for (const Write& write : member.writes) {
         latest_[write.key] = write.overwrites;
         versions_[write.overwrites].overwritten = kNotYet;
@@ -508,6 +517,31 @@ OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules ru
     if (timely.verdict == Verdict::ok) return timely;
   }
   return Search(history, rules, false, steps_max).run(assumed);
+}
+
+std::vector<ClientTransaction> without_internal_anomalies(std::span<const ClientTransaction> history,
+                                                          DataType type) {
+  std::vector<ClientTransaction> rest(history.begin(), history.end());
+  for (ClientTransaction& transaction : rest) {
+    struct Known {
+      std::vector<std::uint64_t> end;  // of the value
+      bool is_all = false;
+    };
+    std::map<std::uint64_t, Known> keys;
+    for (Access& access : transaction.accesses) {
+      Known& known = keys[access.key];
+      if (access.verb == Access::Verb::write) {
+        if (type == DataType::reg) known.end.clear();
+        known.end.push_back(access.value);
+      } else if (access.known) {
+        const auto end =
+            known.is_all ? access.seen : access.seen.last(std::min(access.seen.size(), known.end.size()));
+        access.known = std::ranges::equal(end, known.end);
+        if (access.known) known = {{access.seen.begin(), access.seen.end()}, true};
+      }
+    }
+  }
+  return rest;
 }
 
 std::vector<ClientTransaction> as_registers(std::span<const ClientTransaction> lists) {

@@ -14,7 +14,7 @@
 // Cost: linear in the accesses, and each choice does again what came since its writer began; exponential at worst, for the
 // problem is NP-complete. The budget counts what is looked at: some ten steps a transaction. The less of time is kept, the later a
 // wrong guess shows: so an order in which at least writers keep real time is looked for first, with a budget of its own.
-// A view that holds an overwritten version costs a step for each dependency since then.
+// With views, each version that is read after it was overwritten costs a step for each dependency in between, once.
 // Memory: linear, and what the causes of choices take, at most 4 bytes a step.
 #pragma once
 
@@ -45,6 +45,11 @@ struct OrderSearch {
 // Requires a history that check_transactions() takes. `assumed`: of its report, if that has nothing against the model.
 [[nodiscard]] OrderSearch find_order(std::span<const ClientTransaction> history, OrderRules rules,
                                      std::uint64_t steps_max, std::span<const AssumedOrder> assumed = {});
+
+// Nobody knows any more what the reads returned that contradict their own transactions. Weak models allow those, and no order explains
+// them: if the rest has none, the whole is illegal. Refers to the same lists.
+[[nodiscard]] std::vector<ClientTransaction> without_internal_anomalies(
+    std::span<const ClientTransaction> history, DataType type);
 
 // A history of lists as one of registers that has the same orders: a list is its last element, and who appended something that was
 // read has read what stands before it. Requires that check_transactions() finds nothing internal and nothing against a consistent

@@ -178,6 +178,30 @@ TEST(OrderSearch, ViewsOfALongHistoryAreFound) {
   }
 }
 
+TEST(OrderSearch, ALongPartitionIsWalkedOnce) {
+  // Each reader of an old version could go through all that its side has done since.
+  History h;
+  for (std::uint64_t each = 0; each < 20'000; ++each)
+    h.add({h.read(each % 2, {}), h.write(1 - each % 2, each)});
+  const OrderSearch found = find_order(h.transactions, kViews, 400'000);
+  EXPECT_EQ(found.verdict, Verdict::ok);
+  EXPECT_EQ(replay(h, found.order, kViews), std::nullopt);
+}
+
+TEST(OrderSearch, OnlyInternalAnomaliesAreLeftOut) {
+  // One that stays would make the search refuse what a weak model allows; and more could go than has to.
+  for (std::uint64_t seed = 0; seed < 10'000 && !HasFailure(); ++seed) {
+    Draw draw(seed ^ 0x171);
+    const DataType type = seed % 2 == 0 ? DataType::list : DataType::reg;
+    History history = Generator(draw, type, draw_plan(draw, 6)).run();
+    const Anomalies before = check(history, type).found;
+    history.transactions = without_internal_anomalies(history.transactions, type);
+    const Anomalies after = check(history, type).found;
+    EXPECT_EQ(after & set_of(Anomaly::internal), 0u) << "seed " << seed;
+    EXPECT_TRUE(after == before || (before & set_of(Anomaly::internal)) != 0) << "seed " << seed;
+  }
+}
+
 // In this serial order nobody meets an older version of a key than somebody has left who precedes it.
 bool keeps_versions(const Judge& time, const std::vector<std::uint32_t>& order) {
   std::map<std::uint64_t, std::map<std::uint32_t, std::pair<int, int>>>

@@ -1,7 +1,6 @@
 #include "model/order_witness.h"
 
 #include <algorithm>
-#include <iterator>
 #include <map>
 #include <set>
 #include <utility>
@@ -53,13 +52,7 @@ class ViewReplay {
       key.writers.resize(key.values.size(), place);
       key.lengths[values.back()] = key.values.size();
     }
-    for (std::set<std::size_t> seen{place};
-         !missed.empty() && !seen.empty() && *seen.rbegin() >= *missed.begin();) {
-      const std::size_t latest = seen.extract(std::prev(seen.end())).value();
-      if (missed.contains(latest)) return false;
-      seen.insert(parents_[latest].begin(), parents_[latest].end());
-    }
-    return true;
+    return std::ranges::none_of(missed, [&](std::size_t writer) { return depends(place, writer); });
   }
 
  private:
@@ -82,7 +75,24 @@ class ViewReplay {
     return type_ == DataType::reg || std::ranges::equal(seen, Values(key.values).first(length));
   }
 
+  // Once it is true, the replay is over.
+  bool depends(std::size_t reader, std::size_t writer) {
+    std::vector<bool>& asked = independent_[writer];
+    asked.resize(reader - writer + 1);
+    for (std::vector<std::size_t> open{reader}; !open.empty();) {
+      const std::size_t each = open.back();
+      open.pop_back();
+      if (each == writer) return true;
+      if (each < writer || asked[each - writer]) continue;
+      asked[each - writer] = true;
+      open.insert(open.end(), parents_[each].begin(), parents_[each].end());
+    }
+    return false;
+  }
+
   DataType type_;
+  std::map<std::size_t, std::vector<bool>>
+      independent_;  // of a writer: who is known to be, from its place on
   std::map<std::uint64_t, Key> keys_;
   std::vector<std::vector<std::size_t>> parents_;  // whom each has read or overwritten
 };

@@ -38,7 +38,7 @@ struct OrderRules {
                                                               std::span<const std::uint32_t> order,
                                                               DataType type, Level kept);
 // Likewise for a consistent view. The order is that of all versions; a transaction may read an old one, unless it depends on who
-// overwrote that. Such a read costs as much as stands between the two.
+// overwrote that. All such reads of a version cost as much as stands between that one and the last of them.
 [[nodiscard]] std::optional<std::string> check_view_order(std::span<const ClientTransaction> history,
                                                           std::span<const std::uint32_t> order,
                                                           DataType type);

@@ -1362,6 +1362,11 @@ class Histories(Contract):
                                           for type_ in ("invoke", "ok") for process, value in done])
         shown = json.loads(self.check(FINDING, "--model", "list-append", "--isolation", "snapshot-isolation", "--json", path))
         self.assertEqual((shown["strongest"], shown["first_bad"]["line"]), (["cursor-stability"], 4))
+        with open(path, "a") as more:  # what a consistent view allows must not hide it
+            for type_ in ("invoke", "ok"):
+                print(f"{{:process 0 :type :{type_} :f :txn :value [[:append :q 1] [:r :q []]]}}", file=more)
+        shown = json.loads(self.check(FINDING, "--model", "list-append", "--isolation", "consistent-view", "--json", path))
+        self.assertEqual(shown["first_bad"]["line"], 4)
 
     def test_a_long_fork_has_its_witness(self):
         """It has no snapshots: that its views are consistent could rest on nothing."""

@@ -212,21 +212,29 @@ std::string no_order_explains(const std::vector<std::uint32_t>& transactions) {
 }
 
 // What a search has to decide of this model, against which nothing was found; nothing: there is none for it, or cycles say all.
-std::optional<model::OrderRules> left_to_search(model::Isolation model, model::DataType type,
-                                                model::Anomalies found) {
-  // No order explains that, and weak models allow it. Without predicates nothing else tells repeatable read from serializability.
-  if ((found & model::set_of(model::Anomaly::internal)) != 0) return std::nullopt;
+std::optional<model::OrderRules> left_to_search(model::Isolation model, model::DataType type) {
+  // Without predicates only `internal` tells repeatable read from serializability.
   const auto rules = model::order_rules_of(
       model == model::Isolation::repeatable_read ? model::Isolation::serializable : model);
   return rules && (rules->sight != model::Sight::serial || type == model::DataType::reg) ? rules
                                                                                          : std::nullopt;
 }
 
+bool has_internal(const model::TransactionReport& report) {
+  return (report.found & model::set_of(model::Anomaly::internal)) != 0;
+}
+
 model::OrderSearch search(std::span<const model::ClientTransaction> history, model::OrderRules rules,
                           const model::TransactionCheckOptions& options,
                           const model::TransactionReport& report) {
+  std::vector<model::ClientTransaction> rest;
+  std::span<const model::AssumedOrder> assumed = report.assumed;
+  if (has_internal(report)) {
+    history = rest = model::without_internal_anomalies(history, options.type);
+    assumed = {};  // it may be of those who count no more
+  }
   if (options.type == model::DataType::reg)
-    return model::find_order(history, rules, options.steps_max, report.assumed);
+    return model::find_order(history, rules, options.steps_max, assumed);
   return model::find_order(model::as_registers(history), rules, options.steps_max);
 }
 
@@ -237,7 +245,7 @@ std::optional<std::string> what_is_wrong(std::span<const model::ClientTransactio
   const auto report = model::check_transactions(history, options);
   if (!report) return std::nullopt;
   if (const model::AnomalyReport* worst = report->worst(wanted)) return model::name_of(worst->anomaly);
-  const auto rules = left_to_search(wanted, options.type, report->found);
+  const auto rules = left_to_search(wanted, options.type);
   if (!rules) return std::nullopt;
   const model::OrderSearch found = search(history, *rules, options, *report);
   if (found.verdict != Verdict::illegal) return std::nullopt;
@@ -320,12 +328,12 @@ model::Isolation search_orders(std::span<const model::ClientTransaction> history
   std::vector<model::Isolation> proven;
   for (std::size_t number = model::kIsolations; number-- > 0;) {
     const auto each = static_cast<model::Isolation>(number);
-    const auto rules = left_to_search(each, options.type, judgement.report.found);
+    const auto rules = left_to_search(each, options.type);
     const auto implies_it = [each](model::Isolation other) { return model::implies(other, each); };
     if (judgement.report.violates(each) || std::ranges::any_of(proven, implies_it)) continue;
     if (!rules) {
       const auto serial = model::order_rules_of(each);  // of lists: inference has the order
-      if (!serial || serial->sight != model::Sight::serial || !judgement.report.satisfies(each)) continue;
+      if (!serial || !judgement.report.satisfies(each)) continue;
       proven.push_back(each);
       if (!model::implies(each, wanted) || judgement.witness) continue;
       const std::vector<std::uint32_t>& order = judgement.report.order;
@@ -336,6 +344,7 @@ model::Isolation search_orders(std::span<const model::ClientTransaction> history
     const model::OrderSearch found = search(history, *rules, options, judgement.report);
     if (found.verdict == Verdict::ok) {
       proven.push_back(each);
+      if (has_internal(judgement.report)) continue;  // the order is of the rest
       judgement.report.undecided &= ~model::forbidden_by(each);
       if (!model::implies(each, wanted) || judgement.witness) continue;
       take_witness(found.order, each,

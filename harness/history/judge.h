@@ -61,13 +61,13 @@ struct TransactionJudgement {
   // illegal: the transaction whose end makes it so. Cut off behind that event the history is illegal, and before it it is not.
   std::optional<std::uint32_t> first_bad;
   std::string first_anomaly;  // that it then shows, or why it is illegal without one
-  // ok, if an order explains it: those that happened, checked by replay. Each once if it is serial, else twice: for its
+  // ok, if an order explains it: those that happened, checked by replay. Each once, but in one of snapshots twice: for its
   // snapshot and its commit.
   std::optional<std::vector<std::uint32_t>> witness;
   model::Isolation witness_of{};  // the model whose kind of order that is: the wanted one, or a stronger one
 };
 
-// Illegal if it shows what `wanted` forbids; and, where `wanted` is serializability or snapshot isolation, if no
+// Illegal if it shows what `wanted` forbids; and, where `wanted` is a consistent view or more, if no
 // order explains it (model/order_search.h). A sentence if it is no history for the checker (model/transactions.h).
 [[nodiscard]] std::expected<TransactionJudgement, std::string> judge(const TransactionHistory& history,
                                                                      model::Isolation wanted,
