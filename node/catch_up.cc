@@ -42,7 +42,7 @@ std::optional<ArchiveRequest> CatchUp::question() const {
     return ArchiveRequest{true, snapshot_file_ ? snapshot_.end.entry.index : wanted_, block_};
   }
   if (step_ != Step::history || (segment_ && !segment_->has_room())) return std::nullopt;
-  return ArchiveRequest{false, (segment_ ? segment_->end() : history_).entry.index + 1, 0};
+  return ArchiveRequest{false, next_entry(), 0};
 }
 
 bool CatchUp::take(NodeId from, const ArchiveReply& reply, DiskQueue& out) {
@@ -177,12 +177,29 @@ bool CatchUp::take_history(const Bytes& block, DiskQueue& out) {
   }
   const bool fits = head->begin == segment_->end() && head->end.entry.index <= target;
   if (fits ? !segment_->add_stored(block, out) : !unpack_history(*head, block, out)) return false;
-  segment_bytes_ += std::max<std::uint64_t>(head->raw_bytes, options_.segment_bytes / kBlocksEnough + 1);
-  if (segment_->end().entry.index == target || segment_bytes_ >= options_.segment_bytes) {
+  count_and_seal(head->raw_bytes, out);
+  return true;
+}
+
+void CatchUp::take(const Entry& entry, DiskQueue& out) {
+  REEL_ASSERT(step_ == Step::history && entry.identity.index == next_entry());
+  if (!segment_) begin_segment(history_, out);
+  const auto transactions = transactions_in(entry);
+  if (!transactions || !segments::may_follow(segment_->end(), entry.identity, *transactions)) {
+    step_ = Step::giving_up;
+    return segment_->give_up("the log does not go on where history ends", out);
+  }
+  segment_->add(entry, *transactions, out);
+  count_and_seal(segments::kEntryHeadBytes + entry.payload.size(), out);
+}
+
+// The segment has got so much more, which may have been a block; it ends if that is enough.
+void CatchUp::count_and_seal(std::uint64_t raw_bytes, DiskQueue& out) {
+  segment_bytes_ += std::max(raw_bytes, options_.segment_bytes / kBlocksEnough + 1);
+  if (segment_->end().entry.index == snapshot_.end.entry.index || segment_bytes_ >= options_.segment_bytes) {
     step_ = Step::sealing_history;
     segment_->seal(out);
   }
-  return true;
 }
 
 // A block that begins before what is wanted, or ends behind it.

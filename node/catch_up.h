@@ -7,6 +7,8 @@
 // - Nothing of what comes is believed: heads, checksums and places must hold, and blocks must follow each other.
 // - History ends where the snapshot was taken. It follows the own one, or, if nobody has what comes in between any more,
 //   takes its place.
+// - The log here may have the last copy of what others cannot bring. So after an attempt has failed, the next ones take from it what
+//   they can, and the snapshot alone does not do while that log has a committed, readable entry that history lacks (group_history.cc).
 // - whole() only when all of it is durable.
 //
 // Memory: an answer, and what WriterOptions allows to wait for the disk.
@@ -49,6 +51,10 @@ class CatchUp {
   [[nodiscard]] std::optional<ArchiveRequest> question() const;
   // True if it was an answer to the question, and said something.
   bool take(NodeId from, const ArchiveReply& reply, DiskQueue& out);
+  // Of history that is being brought, the entry that comes next.
+  Index next_entry() const { return (segment_ ? segment_->end() : history_).entry.index + 1; }
+  // That one, committed, out of the log here. Requires that the question is for it.
+  void take(const Entry& entry, DiskQueue& out);
   // False if the result is not one of its own.
   bool on_disk(const io::DiskResult& result, DiskQueue& out);
   // What has become whole and durable since the last call, in order.
@@ -58,7 +64,7 @@ class CatchUp {
   bool whole() const { return step_ == Step::whole; }
   // Others had no history up to the snapshot any more.
   bool history_is_gone() const { return history_is_gone_; }
-  // Requires whole().
+  // Requires whole(), or brings_history().
   const segments::Summary& snapshot() const { return snapshot_; }
   // It came to nothing: begin again, when the disk allows.
   bool failed() const { return step_ == Step::failed; }
@@ -82,6 +88,7 @@ class CatchUp {
   bool take_history(const Bytes& block, DiskQueue& out);
   bool unpack_history(const segments::BlockHead& head, const Bytes& block, DiskQueue& out);
   void begin_segment(const segments::Position& at, DiskQueue& out);
+  void count_and_seal(std::uint64_t raw_bytes, DiskQueue& out);
   void next_segment();
 
   journal::Stamp stamp_;

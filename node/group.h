@@ -446,6 +446,8 @@ class Group {
   void advance_front(Context& context);
   void forget_to(Index last, Context& context);
   void catch_up(Context& context);
+  std::optional<Index> next_to_rescue() const;
+  bool rescue_from_log(Context& context);
   void begin_catch_up(Index wanted, NodeId from, Context& context);
   void replace_state(Context& context);
   void take_archive(NodeId from, const ArchiveReply& reply, Context& context);
@@ -571,11 +573,12 @@ class Group {
   std::optional<CatchUp> catch_up_;
   NodeId catch_up_from_;
   io::Instant ask_at_ = io::kNever;
-  bool asked_ = false;                       // and nothing came since
-  std::uint32_t catch_ups_failed_ = 0;       // in a row
-  std::optional<std::uint64_t> installing_;  // the manifest's number
-  std::deque<Ask> asks_;                     // of others, that wait for this disk, or for their turn
-  io::Instant asks_at_ = io::kNever;         // which comes then
+  bool asked_ = false;                        // and nothing came since
+  std::uint32_t catch_ups_failed_ = 0;        // in a row
+  io::Instant catch_up_again_at_{INT64_MIN};  // after very many of those
+  std::optional<std::uint64_t> installing_;   // the manifest's number
+  std::deque<Ask> asks_;                      // of others, that wait for this disk, or for their turn
+  io::Instant asks_at_ = io::kNever;          // which comes then
   std::optional<Mender> mender_;
   io::Instant mend_at_ = io::kNever;  // the next slice of it, or the next look for damage
   io::Instant mend_ask_at_;           // other nodes

@@ -11,6 +11,8 @@ namespace {
 constexpr std::uint64_t kSliceBytes = 32u << 10;
 // Tries that came to nothing, after which a node is content with the state: damage to others' history must not keep it away.
 constexpr std::uint32_t kCatchUpsWithHistory = 8;
+// Times of an election between later tries of a node that waits with its log: each of them fetches a whole state.
+constexpr std::int64_t kCatchUpPause = 4;
 // Of payloads in one segment.
 constexpr std::uint64_t kCompactionBytesMax = std::uint64_t{1} << 30;
 // Of other nodes, that wait for this one's disk; beyond: they ask again.
@@ -344,6 +346,7 @@ bool Group::is_before_low_water(Index entry, const Context& context) const {
 
 // Nothing happens while others are at work on the files.
 void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
+  if (context.now.monotonic < catch_up_again_at_) return;
   if (mender_ && !mender_->written()) mender_->give_up(context.out.disk);
   if (catch_up_ || mender_ || context.archive.replacing(id_)) return;
   note(NoteMark{"group.needs_a_snapshot"}, context);
@@ -358,9 +361,6 @@ void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
       catch_up_->resume(*draft, context.out.disk);
     context.archive.remove_drafts(id_, wanted, context.out.disk);
   }
-  // Whoever serves can wait: its log may have the last copy of what others cannot bring.
-  const bool serves = compactor_ && wanted <= state_.applied();
-  if (!serves && catch_ups_failed_ >= kCatchUpsWithHistory) catch_up_->leave_history_out();
   catch_up_from_ = from;
   ask_at_ = context.now.monotonic;
 }
@@ -378,6 +378,31 @@ void Group::replace_state(Context& context) {
   begin_catch_up(core_.base().index, whom_to_ask(), context);
 }
 
+// Of the history that is yet to be brought, the first entry that the log here can read and knows to be committed.
+std::optional<Index> Group::next_to_rescue() const {
+  if (!catch_up_->brings_history() || catch_up_->next_entry() < core_.first_index()) return std::nullopt;
+  const EntryId end = catch_up_->snapshot().end.entry;
+  Index last = std::min(end.index, core_.durable_index());
+  // Whoever made the snapshot's last entry made all of its term before it, on top of the same log (Raft §5.3).
+  if (last > core_.commit() && core_.term_at(last) != end.term) last = core_.commit();
+  Index next = catch_up_->next_entry();
+  while (next <= last && core_.fault_at(next) != nullptr) ++next;
+  return next <= last ? std::optional(next) : std::nullopt;
+}
+
+// A slice of it. True: more is to come from there, and nobody needs to be asked.
+bool Group::rescue_from_log(Context& context) {
+  for (std::uint64_t bytes = 0; catch_up_->question() && next_to_rescue() == catch_up_->next_entry();) {
+    const std::optional<Entry> entry = entry_at_hand(catch_up_->next_entry(), context);
+    ask_at_ = context.now.monotonic + (entry ? options_.compaction_pause : options_.election_timeout);
+    if (!entry || bytes >= kSliceBytes) return true;
+    if (bytes == 0) note(NoteMark{"group.history_from_its_own_log"}, context);
+    catch_up_->take(*entry, context.out.disk);
+    bytes += entry->identity.size + sizeof(EntryIdentity);
+  }
+  return false;
+}
+
 void Group::catch_up(Context& context) {
   REEL_ASSERT(catch_up_);
   if (catch_up_->failed()) {
@@ -386,8 +411,18 @@ void Group::catch_up(Context& context) {
         context.archive.remove(snapshot.name(), context.out.disk);
     }
     end_catch_up(context);
-    ++catch_ups_failed_;
+    if (++catch_ups_failed_ > kCatchUpsWithHistory)
+      catch_up_again_at_ = context.now.monotonic + options_.election_timeout * kCatchUpPause;
     return;
+  }
+  const bool rescues =
+      catch_ups_failed_ > 0 || REEL_BUGGIFY(options_.rare, "group.prefers_its_log", core_.last_index().value);
+  if (rescues && rescue_from_log(context)) return;
+  if (catch_ups_failed_ >= kCatchUpsWithHistory && catch_up_->brings_history()) {
+    const bool serves = compactor_ && catch_up_->snapshot().end.entry.index <= state_.applied();
+    const bool waits = serves || next_to_rescue().has_value();
+    note(NoteMark{waits ? "group.waits_with_its_log" : "group.state_alone_will_do"}, context);
+    if (!waits) catch_up_->leave_history_out();
   }
   // History may take hours, and all that other groups write meanwhile stays in the journal behind this one's old entries. Once
   // those are in segments, the rest can come later.

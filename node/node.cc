@@ -781,7 +781,11 @@ bool Node::ready() const { return serving_ && !halted_; }
 
 std::uint64_t Node::damaged_places() const {
   std::uint64_t places = archive_ ? archive_->totals().damaged : 0;
-  for (const auto& group : groups_) places += group->core().faults().size();
+  for (const auto& group : groups_) {
+    places += group->core().faults().size();
+    // History for which there is not even a damaged file.
+    if (archive_ && !archive_->is_damaged(group->id()) && archive_->has_hole(group->id())) ++places;
+  }
   return places;
 }
 

@@ -210,7 +210,13 @@ bool Simulation::is_whole_in_core(GroupId group, EntryId entry) const {
     const node::Driver* replica = driver(id);
     const node::Group* there = replica == nullptr ? nullptr : replica->node().group(group);
     if (there == nullptr) return false;
-    if (entry.index <= there->core().base().index) return true;  // in its history
+    if (entry.index <= there->core().base().index) {  // in its history, or dropped for good
+      return std::ranges::none_of(
+          replica->node().archive()->damages(group), [&](const segments::Damage& damage) {
+            return damage.file.kind == segments::FileKind::segment && damage.first != Index() &&
+                   damage.first <= entry.index && (damage.last == Index() || entry.index <= damage.last);
+          });
+    }
     const auto held = there->core().at(entry.index);
     return held && held->id() == entry && there->core().fault_at(entry.index) == nullptr;
   });

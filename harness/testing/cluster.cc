@@ -612,6 +612,11 @@ void Cluster::fail_disk_once(std::uint32_t node, DiskError error) {
   world_->world.disk(NodeId(node)).fail_next(kind_of(error));
 }
 
+std::uint64_t Cluster::damaged(std::uint32_t node) const {
+  const node::Driver* driver = world_->cluster.driver(NodeId(node));
+  return driver == nullptr ? 0 : driver->node().status().damaged;
+}
+
 std::string Cluster::stopped(std::uint32_t node) const {
   const auto found = world_->stopped.find(NodeId(node));
   return found == world_->stopped.end() ? "" : found->second;

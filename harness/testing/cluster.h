@@ -216,6 +216,8 @@ class Cluster {
   std::size_t mistake(std::uint32_t node, std::string_view bytes, DiskMistake mistake);
   // The next operation of its disk that can fail so does.
   void fail_disk_once(std::uint32_t node, DiskError error = DiskError::device);
+  // How many places on its disk it says are waiting to be mended; 0 if it is down.
+  [[nodiscard]] std::uint64_t damaged(std::uint32_t node) const;
   // Why it stopped for good, until it is started again; empty: it did not.
   [[nodiscard]] std::string stopped(std::uint32_t node) const;
   // What it answers to clients is lost; what they ask arrives.

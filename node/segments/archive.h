@@ -125,6 +125,8 @@ class Archive {
   [[nodiscard]] std::optional<EntryId> entry_before(GroupId group, Index first) const;
   // Some of ArchiveTotals::damaged is of this group. Cheap, so ask this first.
   [[nodiscard]] bool is_damaged(GroupId group) const { return damaged_.contains(group); }
+  // Between two of its whole segments. Looks at all of them.
+  [[nodiscard]] bool has_hole(GroupId group) const;
   // What is known so far: files at once, blocks when somebody reads them. In order. Looks at all files of the group.
   [[nodiscard]] std::vector<Damage> damages(GroupId group) const;
   // Entries [first, last], all of them, without any known damage.
@@ -212,7 +214,6 @@ class Archive {
   std::expected<File*, Lack> locate(GroupId group, const Target& target);
   std::expected<std::pair<File*, BlockKey>, Lack> find(GroupId group, const Target& target, Form form,
                                                        node::DiskQueue& out);
-  bool has_hole(GroupId group) const;  // between two of its whole segments
   bool broken_within(GroupId group, Index after, Index last) const;
   std::expected<void, Lack> make_ready(File& file, node::DiskQueue& out);
   void open(File& file, node::DiskQueue& out);
