@@ -16,6 +16,8 @@
 namespace reel::harness {
 namespace {
 
+constexpr const char* kCounterexample = "counterexample.trace";
+
 using WallClock = std::chrono::steady_clock;
 
 double seconds_since(WallClock::time_point start) {
@@ -26,7 +28,7 @@ struct ExploreCommand {
   explorer::Bounds bounds;
   double minutes = 15;
   std::uint64_t memory = 6;
-  std::string trace = "counterexample.trace";
+  std::string trace = kCounterexample;
   bool json = false;
   bool ladder = false;
 
@@ -162,6 +164,7 @@ Exit ExploreCommand::tell(const explorer::Exploration& found, double seconds) co
     print(found, seconds);
   }
   if (!found.acts.empty()) {
+    demand_room_for(OutputKind::trace, trace);
     if (const auto written = write_trace(trace_of({bounds, found.acts}), trace); !written)
       refuse(written.error());
   }
@@ -199,7 +202,8 @@ Exit ExploreCommand::run() const {
   if (const auto good = bounds.check(); !good) misuse(good.error());
   if (memory == 0 || memory > 4096) misuse("--memory is 1 to 4096 GiB");
   if (minutes <= 0) misuse("--minutes must be above 0");
-  demand_room_for(OutputKind::trace, trace);
+  // Most searches write nothing, and may run where they could not.
+  if (trace != kCounterexample) demand_room_for(OutputKind::trace, trace);
   count_interruptions();
   if (ladder) return climb();
   double seconds = 0;
