@@ -81,6 +81,16 @@ inline constexpr std::size_t kFaultKinds = 61;
 [[nodiscard]] constexpr bool only_unbounded(FaultKind kind) {
   return kind == FaultKind::disk_rot_quorum || kind == FaultKind::clock_wild;
 }
+// Among fewer, no plan has it.
+[[nodiscard]] constexpr std::uint32_t nodes_needed_by(FaultKind kind) {
+  switch (kind) {
+    case FaultKind::net_partition_partial: return 3;
+    case FaultKind::net_flaky_link:
+    case FaultKind::disk_swapped:
+    case FaultKind::client_duplicate: return 2;
+    default: return 1;
+  }
+}
 
 // ---- how a kind goes about it
 // Links that carry nothing.

@@ -402,11 +402,8 @@ FaultPlan FaultPlan::draw(Decisions& decisions, const PlanOptions& options) {
     const auto kind = static_cast<FaultKind>(i);
     if (!on[i]) continue;
     if (is_cut(kind) && options.nodes.size() + options.clients.size() < 2) continue;
-    if (kind == FaultKind::net_flaky_link && options.nodes.size() < 2) continue;
-    if (kind == FaultKind::disk_swapped && options.nodes.size() < 2) continue;
-    if (kind == FaultKind::net_partition_partial && options.nodes.size() < 3) continue;
+    if (options.nodes.size() < nodes_needed_by(kind)) continue;
     if (strikes_clients(kind) && options.clients.empty()) continue;
-    if (kind == FaultKind::client_duplicate && options.nodes.size() < 2) continue;
     for (std::uint32_t number = 0; number < draw.programs_of(kind); ++number) {
       FaultProgram program;
       program.id = ++id;

@@ -15,7 +15,7 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-constexpr std::uint64_t kVersion = 1;
+constexpr std::uint64_t kVersion = 2;
 
 std::string because(const std::string& what, const std::string& path) {
   return "cannot " + what + " the campaign file '" + path + "': " + std::strerror(errno);
@@ -55,8 +55,8 @@ std::expected<CampaignHead, std::string> parse_head(std::string_view line) {
   const auto strategy = named.is_string() ? strategy_by_name(named.get<std::string>()) : std::nullopt;
   if (!strategy) return std::unexpected("its strategy is none that this build knows");
   head.strategy = *strategy;
-  const Json sources = json.value("sources", Json(""));
-  if (!sources.is_string()) return std::unexpected("the digest of its sources is not a text");
+  const Json sources = json.value("sources", Json());
+  if (!sources.is_string()) return std::unexpected("it does not name its sources");
   head.sources = sources.get<std::string>();
   if (!json.contains("options") || !json["options"].is_object()) return std::unexpected("it has no options");
   std::map<std::string, std::string> options;

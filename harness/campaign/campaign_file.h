@@ -41,7 +41,7 @@ struct CampaignHead {
   SimulationOptions simulation;  // its seed means nothing
   SeedRange seeds;
   Strategy strategy = Strategy::uniform;
-  std::string sources = source_digest();  // empty: the file does not say
+  std::string sources = source_digest();
 };
 
 struct CampaignContent {

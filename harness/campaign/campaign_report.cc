@@ -57,13 +57,17 @@ std::vector<Cell> cells_of(sim::FaultKind kind) {
 bool is_noticeable(sim::FaultKind kind, Workload workload) {
   const bool groups = workload == Workload::mixed || workload == Workload::groups;
   if (kind == sim::FaultKind::client_zombie) return groups;
+  // These repeat and contend on purpose: no fault is credited with that.
+  const bool contends = workload == Workload::locks || workload == Workload::bank ||
+                        workload == Workload::lists || workload == Workload::views;
+  if (kind == sim::FaultKind::client_duplicate || kind == sim::FaultKind::load_hot_key) return !contends;
   if (kind != sim::FaultKind::admin_truncate) return true;
   return groups || workload == Workload::append || workload == Workload::machines ||
          workload == Workload::overload;
 }
 
 bool is_in_matrix(const CampaignReport& report, sim::FaultKind kind) {
-  return report.faults[kind].fired > 0 && strikes_replicas(kind);
+  return report.faults[kind].fired > 0 || obstacle_to(kind, report.simulation) == nullptr;
 }
 
 }  // namespace
@@ -146,11 +150,10 @@ std::vector<std::string> missing_faults(const CampaignReport& report) {
   const SimulationOptions& simulation = report.simulation;
   std::vector<std::string> missing;
   if (report.seeds < kSeedsForCoverage || simulation.setting == Setting::calm) return missing;
+  if (simulation.nodes && *simulation.nodes < 3) return missing;
   for (std::size_t kind = 0; kind < sim::kFaultKinds; ++kind) {
     const auto which = static_cast<sim::FaultKind>(kind);
-    const auto& wanted = simulation.faults;
-    if (wanted && std::find(wanted->begin(), wanted->end(), which) == wanted->end()) continue;
-    if (simulation.mode == Mode::bounded && sim::only_unbounded(which)) continue;
+    if (obstacle_to(which, simulation) != nullptr) continue;
     if (!is_noticeable(which, simulation.workload)) continue;
     if (report.faults[which].fired == 0 || report.faults[which].noticed == 0)
       missing.emplace_back(sim::name_of(which));

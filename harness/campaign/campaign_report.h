@@ -52,7 +52,7 @@ class CampaignReport {
   std::map<Cell, std::uint64_t> cells;  // how often a fault met a replica in that phase and role
   std::set<std::uint64_t> situations;   // different ones (situations.h)
   bool interrupted = false;
-  // Of merged ones, in sentences: shards that are not among them, files that lack seeds of theirs or are of another build.
+  // Of merged ones, in sentences: shards that are not among them, files that lack seeds of theirs or are of other sources.
   std::vector<std::string> gaps;
 
   double simulated_seconds() const { return static_cast<double>(simulated_ns) / 1e9; }
@@ -76,12 +76,12 @@ class CampaignReport {
 };
 
 // Fault kinds that such a campaign must see fire and be noticed, and did not (design.md §11: from a thousand runs on); and rare
-// branches ("rare." and their names, node/rare.h) that it never took, if its workload reaches them. Empty for smaller ones and
-// calm ones.
+// branches ("rare." and their names, node/rare.h) that it never took, if its workload reaches them. Empty for smaller ones, calm
+// ones, and those of fewer than three nodes: these can spare none, so the ledger refuses much, and peers notice most of the rest.
 [[nodiscard]] std::vector<std::string> missing_faults(const CampaignReport& report);
 
 // Fault by fault, in which phases and roles of a replica it struck, for people; and those that it never did, of the kinds that
-// fired at all.
+// its options allow.
 [[nodiscard]] std::string matrix_of(const CampaignReport& report);
 [[nodiscard]] std::vector<Cell> never_visited(const CampaignReport& report);
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
@@ -507,6 +508,23 @@ TEST_F(CampaignFiles, RefuseWhatTheyAreNot) {
     bytes[i] = '9';
     (void)refused(bytes);
   }
+}
+
+// A fault that never struck would be left out of the report; or one that cannot would fail a campaign.
+TEST(CampaignReports, MissWhatCouldHaveHappened) {
+  using enum sim::FaultKind;
+  using Names = std::vector<std::string>;
+  CampaignReport report;
+  report.seeds = 2000;
+  report.simulation.faults = {disk_crash_torn, net_corrupt, admin_snapshot};
+  EXPECT_EQ(missing_faults(report), (Names{"net.corrupt", "admin.snapshot"}));
+  report.simulation.wire = Wire::values;
+  EXPECT_EQ(missing_faults(report), Names{"admin.snapshot"});
+  const std::vector<Cell> never = never_visited(report);
+  EXPECT_EQ(std::ranges::count(never, admin_snapshot, &Cell::kind), std::ssize(never));
+  EXPECT_EQ(std::ranges::count(never, Cell{admin_snapshot, Phase::voting, Standing::candidate}), 1);
+  report.simulation.nodes = 1;
+  EXPECT_EQ(missing_faults(report), Names());
 }
 
 // Text of a failure could end the XML around it.

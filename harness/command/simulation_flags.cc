@@ -1,5 +1,6 @@
 #include "harness/command/simulation_flags.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "harness/command/command.h"
@@ -42,16 +43,9 @@ SimulationOptions SimulationFlags::options() const {
     const auto set = sim::parse_fault_set(faults);
     if (!set) misuse(set.error());
     options.faults.emplace();
-    bool possible = set->none();
     for (std::size_t kind = 0; kind < sim::kFaultKinds; ++kind) {
-      const auto which = static_cast<sim::FaultKind>(kind);
-      if (!set->test(kind)) continue;
-      options.faults->push_back(which);
-      possible = possible || options.mode == Mode::unbounded || !sim::only_unbounded(which);
+      if (set->test(kind)) options.faults->push_back(static_cast<sim::FaultKind>(kind));
     }
-    if (options.setting == Setting::calm && set->any())
-      misuse("a calm run has no faults: give another --setting");
-    if (!possible) misuse("--faults names only what a bounded run never has: give --mode unbounded");
   }
   if (!wire.empty()) {
     options.wire = wire_by_name(wire);
@@ -61,6 +55,12 @@ SimulationOptions SimulationFlags::options() const {
   options.nodes = nodes;
   if (scale < 1 || scale > 1000) misuse("--scale must be from 1 to 1000");
   options.scale = scale;
+  const auto obstacle = [&options](sim::FaultKind kind) { return obstacle_to(kind, options); };
+  if (options.faults && !options.faults->empty() && std::ranges::all_of(*options.faults, obstacle)) {
+    const sim::FaultKind first = options.faults->front();
+    misuse("--faults names only what cannot happen; " + std::string(sim::name_of(first)) + ": " +
+           obstacle(first));
+  }
   return options;
 }
 

@@ -178,6 +178,7 @@ class Campaigns(Contract):
         self.refused(USAGE, "the same file", "sim", "--seed", 5, "--trace", *twice)
         self.refused(USAGE, "the campaign's file", "sim", "--file", *twice)
         self.refused(USAGE, "has none of", "sim", "--seeds", "1..1", "--shard", "3/5")
+        self.refused(USAGE, "add node.crash", "sim", "--faults", "disk.crash_torn")
         self.refused(USAGE, "no faults", *self.CALM, "--faults", "disk")
 
 

@@ -35,9 +35,9 @@
 namespace reel::harness {
 
 struct ByteStreamOptions {
-  std::uint64_t seed = 0;                         // of ids, fragments and damage
-  std::uint32_t damaged_per_mille = 0;            // of the segments that carry bytes, while `damages` says so
-  std::function<bool(io::NodeId peer)> damages;   // what comes from there; may be empty: nothing
+  std::uint64_t seed = 0;  // of ids, fragments and damage
+  // Whether a bit flips in a segment that has come from there, and has drawn this number below 1000; may be empty: never.
+  std::function<bool(io::NodeId peer, std::uint32_t drawn)> damages;
   std::function<void(std::string_view)> reached;  // coverage marks; may be empty
 };
 

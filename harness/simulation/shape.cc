@@ -519,6 +519,23 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   return shape;
 }
 
+const char* obstacle_to(sim::FaultKind kind, const SimulationOptions& options) {
+  using enum sim::FaultKind;
+  const auto allowed = [&options](sim::FaultKind each) {
+    return !options.faults || std::ranges::count(*options.faults, each) > 0;
+  };
+  if (options.setting == Setting::calm) return "a calm run has no faults: give another --setting";
+  if (!allowed(kind)) return "--faults does not name it";
+  if (options.mode == Mode::bounded && sim::only_unbounded(kind))
+    return "a bounded run never has it: give --mode unbounded";
+  const bool is_of_a_crash = kind == disk_crash_loss || kind == disk_crash_torn || kind == disk_crash_durable;
+  if (is_of_a_crash && !allowed(node_crash) && !allowed(node_crash_loop) && !allowed(node_restart_all))
+    return "it needs a crash: add node.crash";
+  if (kind == net_corrupt && options.wire == Wire::values) return "it needs bytes: give another --wire";
+  if (options.nodes && *options.nodes < sim::nodes_needed_by(kind)) return "it needs more --nodes";
+  return nullptr;
+}
+
 bool is_knob(const sim::ChoiceKey& key) {
   if (key.kind != sim::Choice::harness) return false;
   const auto place = static_cast<Place>(key.place);

@@ -133,7 +133,7 @@ struct Shape {
   std::uint32_t query_operations = 0;  // of each
   bool lock_looks = false;             // they ask what became of a request before they resolve it
   bool rpc = false;                    // Wire::rpc
-  std::uint32_t stream_damage_permille = 0;  // of segments between replicas
+  std::uint32_t stream_damage_permille = 0;  // of segments between replicas under net.corrupt, at least
   io::Duration storm = io::seconds(10);      // how long faults go on
   client::AppenderOptions appender;          // how calls are made: whom they are for is filled in
   client::ClientOptions client;  // likewise, of whoever submits, reads, or is a member of a reader group
@@ -148,5 +148,8 @@ inline constexpr std::uint64_t kFirstClient = 101;
 [[nodiscard]] Shape draw_shape(const SimulationOptions& options, sim::Decisions& decisions);
 // Is it about one dimension's leaving its default? Then 0 says no.
 [[nodiscard]] bool is_knob(const sim::ChoiceKey& key);
+
+// Why no run of these options has this fault, for people; nullptr: nothing is known against it.
+[[nodiscard]] const char* obstacle_to(sim::FaultKind kind, const SimulationOptions& options);
 
 }  // namespace reel::harness

@@ -104,12 +104,15 @@ RpcMachineOptions Simulation::rpc_machine(NodeId id) {
   machine.streams.seed = world().decisions().bits(key(Drawn::streams, id, world().life(id)));
   machine.streams.reached = [this](std::string_view mark) { reached(mark); };
   // Between replicas everything that matters is under a checksum of theirs; a client's calls are not, but for their data.
-  if (machine.serves && options_.setting != Setting::calm) {
-    machine.streams.damaged_per_mille = shape_.stream_damage_permille;
-    machine.streams.damages = [this](NodeId peer) {
-      return peer.value <= voters_.size() && !faults_->healed();
-    };
-  }
+  if (!machine.serves) return machine;
+  machine.streams.damages = [this, id](NodeId peer, std::uint32_t drawn) {
+    if (peer.value > voters_.size()) return false;
+    const std::uint32_t from = world().index_of(peer);
+    const std::uint32_t planned = world().network().faults(from, world().index_of(id)).corrupt_permille;
+    if (planned == 0 || drawn >= std::max(planned, shape_.stream_damage_permille)) return false;
+    world().fire(sim::FaultKind::net_corrupt, peer);
+    return true;
+  };
   return machine;
 }
 

@@ -199,10 +199,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<AppendMemory>> append_memories_;
   std::vector<std::unique_ptr<OverloadMemory>> overload_memories_;  // by client; nullptr: no such client
   std::vector<std::uint64_t> answered_by_second_;                   // of an overload, warm
-  // Nothing but its plan breaks anything: no rare branches, no damaged streams, no lags.
-  bool is_gentle() const {
-    return shape_.rare_seed == 0 && shape_.stream_damage_permille == 0 && priorities_ == nullptr;
-  }
+  // Nothing but its plan breaks anything: no rare branches, no lags.
+  bool is_gentle() const { return shape_.rare_seed == 0 && priorities_ == nullptr; }
   bool quiet_ = false;  // nothing breaks in this run
   struct ReaderMemory {
     GroupId group;

@@ -113,6 +113,25 @@ TEST(Simulation, TheProductionAdaptersAreRepeatable) {
   }
 }
 
+// Bytes would be damaged in a run that is to have no faults, and counted in none.
+TEST(Simulation, DamageToStreamsIsAFaultLikeAnyOther) {
+  SimulationOptions options = seeded(1, Setting::harsh);
+  options.wire = Wire::rpc;
+  options.workload = Workload::log;
+  options.nodes = 3;
+  std::uint64_t noticed =
+      0;  // not in every run: beside rare branches no fault is credited with a lost connection
+  for (; options.seed <= 4; ++options.seed) {
+    options.faults.emplace();
+    EXPECT_FALSE(Simulation(options).run().marks.contains("stream.damaged"));
+    options.faults = {sim::FaultKind::net_corrupt};
+    RunReport report = Simulation(options).run();
+    EXPECT_EQ(report.faults[sim::FaultKind::net_corrupt].fired, report.marks["stream.damaged"]);
+    noticed += report.faults[sim::FaultKind::net_corrupt].noticed;
+  }
+  EXPECT_GT(noticed, 0u);
+}
+
 // While nodes are upgraded one by one, those of the other release could be left out, or be told what they do not know.
 TEST(Simulation, TwoReleasesAreOneCluster) {
   SimulationOptions options = seeded(1, Setting::harsh);

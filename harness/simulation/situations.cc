@@ -8,7 +8,7 @@ namespace reel::harness {
 namespace {
 
 constexpr std::array<const char*, kPhases> kPhaseNames = {
-    "starting", "electing", "voting", "fresh", "handover", "writing", "awaiting", "quiet", "rebalance"};
+    "starting", "voting", "electing", "fresh", "handover", "writing", "awaiting", "quiet", "rebalance"};
 constexpr std::array<const char*, kStandings> kStandingNames = {"follower", "candidate", "leader"};
 // Faults are of one situation with what follows them for so long.
 constexpr io::Duration kAfterwards = io::seconds(1);
@@ -33,8 +33,8 @@ Standing standing_of(Role role) {
 }
 
 Phase phase_of(const raft::Core& core) {
-  if (core.leader() == NodeId() && core.role() != Role::leader) return Phase::electing;
   if (!core.hard_state_durable()) return Phase::voting;
+  if (core.leader() == NodeId() && core.role() != Role::leader) return Phase::electing;
   if (core.role() == Role::leader && !core.has_committed_in_term()) return Phase::fresh;
   if (core.transfer_target() != NodeId()) return Phase::handover;
   if (core.durable_index() < core.last_index()) return Phase::writing;
@@ -52,14 +52,10 @@ bool rebalances(const node::Group& group) {
 const char* name_of(Phase phase) { return kPhaseNames[static_cast<std::size_t>(phase)]; }
 const char* name_of(Standing standing) { return kStandingNames[static_cast<std::size_t>(standing)]; }
 
-bool strikes_replicas(sim::FaultKind kind) {
-  const std::string_view name = sim::name_of(kind);
-  return !name.starts_with("client.") && !name.starts_with("load.") && !name.starts_with("admin.");
-}
-
 bool is_possible(Phase phase, Standing standing) {
   switch (phase) {
     case Phase::starting: return standing == Standing::follower;
+    case Phase::voting: return true;
     case Phase::electing: return standing != Standing::leader;
     case Phase::fresh:
     case Phase::handover: return standing == Standing::leader;
@@ -112,11 +108,13 @@ void Situations::down(NodeId node, io::Instant now) {
 
 void Situations::struck(sim::FaultKind kind, NodeId machine, io::Instant now) {
   struck_at_[class_of(kind)] = now;
-  if (machine.value > replicas_.size()) return;
-  const Replica& replica = replicas_[machine.value - 1];
-  const Phase phase =
-      replica.rebalances && replica.phase >= Phase::writing ? Phase::rebalance : replica.phase;
-  ++cells_[{kind, phase, replica.standing}];
+  const auto meet = [&](const Replica& replica) {
+    const Phase phase =
+        replica.rebalances && replica.phase >= Phase::writing ? Phase::rebalance : replica.phase;
+    ++cells_[{kind, phase, replica.standing}];
+  };
+  if (machine.value <= replicas_.size()) return meet(replicas_[machine.value - 1]);
+  if (sim::name_of(kind).starts_with("client.")) std::ranges::for_each(replicas_, meet);
 }
 
 void Situations::take(io::Instant now) {

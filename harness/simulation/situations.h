@@ -23,8 +23,8 @@ namespace reel::harness {
 // Of a replica: the first of these that any of its partitions is in.
 enum class Phase : std::uint8_t {
   starting,  // it reads its disk
-  electing,  // it knows no leader
   voting,    // its term or vote is not durable yet
+  electing,  // it knows no leader
   fresh,     // it leads, and nothing of its own term is committed
   handover,  // it hands the lead over
   writing,   // its disk does not hold all of its log yet
@@ -39,15 +39,13 @@ enum class Standing : std::uint8_t { follower, candidate, leader };
 inline constexpr std::size_t kStandings = 3;
 [[nodiscard]] const char* name_of(Standing standing);
 
-// A fault that struck a replica (or, of the network's, what it said) in this phase and role.
+// A fault that struck a replica (or, of the network's, what it said) in this phase and role. One of clients meets all replicas.
 struct Cell {
   sim::FaultKind kind{};
   Phase phase{};
   Standing standing{};
   auto operator<=>(const Cell&) const = default;
 };
-// Those of clients, load and operators strike none.
-[[nodiscard]] bool strikes_replicas(sim::FaultKind kind);
 // Can it be? Nobody leads while he reads his disk.
 [[nodiscard]] bool is_possible(Phase phase, Standing standing);
 
