@@ -7,9 +7,12 @@
 // - Nothing of what comes is believed: heads, checksums and places must hold, and blocks must follow each other.
 // - History ends where the snapshot was taken. It follows the own one, or, if nobody has what comes in between any more,
 //   takes its place.
-// - The log here may have the last copy of what others cannot bring. So after an attempt has failed, the next ones take from it what
-//   they can, and the snapshot alone does not do while that log has a committed, readable entry that history lacks (group_history.cc).
 // - whole() only when all of it is durable.
+//
+// The log here may have the last copy of what others cannot bring. So after an attempt has failed, the next ones take from it what
+// they can, and the snapshot alone does not do while more of it waits behind a damaged entry (group_history.cc). The log still goes
+// with entries that are not known here to be committed (after a restart, if the term has changed since), that do not join the
+// history here, or that lie before the history of whoever answers.
 //
 // Memory: an answer, and what WriterOptions allows to wait for the disk.
 #pragma once

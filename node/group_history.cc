@@ -9,7 +9,7 @@ namespace {
 
 // Payload that one slice of compaction takes: about one block to compress.
 constexpr std::uint64_t kSliceBytes = 32u << 10;
-// Tries that came to nothing, after which a node is content with the state: damage to others' history must not keep it away.
+// Tries that came to nothing, after which a node is content with the state, unless its log has more to lose.
 constexpr std::uint32_t kCatchUpsWithHistory = 8;
 // Times of an election between later tries of a node that waits with its log: each of them fetches a whole state.
 constexpr std::int64_t kCatchUpPause = 4;
@@ -417,10 +417,12 @@ void Group::catch_up(Context& context) {
   }
   const bool rescues =
       catch_ups_failed_ > 0 || REEL_BUGGIFY(options_.rare, "group.prefers_its_log", core_.last_index().value);
-  if (rescues && rescue_from_log(context)) return;
+  // A broken file under the name of the next segment is not mended before there is a state again.
+  const bool can_write = context.archive.free({id_, segments::FileKind::segment, catch_up_->next_entry()});
+  if (rescues && can_write && rescue_from_log(context)) return;
   if (catch_ups_failed_ >= kCatchUpsWithHistory && catch_up_->brings_history()) {
     const bool serves = compactor_ && catch_up_->snapshot().end.entry.index <= state_.applied();
-    const bool waits = serves || next_to_rescue().has_value();
+    const bool waits = serves || (can_write && next_to_rescue());
     note(NoteMark{waits ? "group.waits_with_its_log" : "group.state_alone_will_do"}, context);
     if (!waits) catch_up_->leave_history_out();
   }

@@ -13,6 +13,15 @@ constexpr io::Duration kSettleMax = io::seconds(120);
 // Where nobody promises that it can: what it does wrong, it does soon.
 constexpr io::Duration kSettleUnbounded = io::seconds(10);
 
+// What was dropped is not lacking.
+bool lacks_in_history(const segments::Archive& archive, GroupId group, Index entry) {
+  if (archive.end(group).value_or(segments::Position{}).entry.index < entry) return true;
+  return std::ranges::any_of(archive.damages(group), [entry](const segments::Damage& damage) {
+    return damage.file.kind == segments::FileKind::segment && damage.first != Index() &&
+           damage.first <= entry && entry <= damage.last;
+  });
+}
+
 }  // namespace
 
 // As World::run_while.
@@ -210,12 +219,10 @@ bool Simulation::is_whole_in_core(GroupId group, EntryId entry) const {
     const node::Driver* replica = driver(id);
     const node::Group* there = replica == nullptr ? nullptr : replica->node().group(group);
     if (there == nullptr) return false;
-    if (entry.index <= there->core().base().index) {  // in its history, or dropped for good
-      return std::ranges::none_of(
-          replica->node().archive()->damages(group), [&](const segments::Damage& damage) {
-            return damage.file.kind == segments::FileKind::segment && damage.first != Index() &&
-                   damage.first <= entry.index && (damage.last == Index() || entry.index <= damage.last);
-          });
+    // Who has the state is as good as who has the entry, but not for a node that will not give up its log.
+    if (entry.index <= there->core().base().index) {
+      return !lacks_in_history(*replica->node().archive(), group, entry.index) ||
+             !noticed_->marks().contains("group.waits_with_its_log");
     }
     const auto held = there->core().at(entry.index);
     return held && held->id() == entry && there->core().fault_at(entry.index) == nullptr;
@@ -228,6 +235,7 @@ bool Simulation::is_ruled_out_by_core(GroupId group, EntryId entry) const {
     const node::Driver* replica = driver(id);
     const node::Group* there = replica == nullptr ? nullptr : replica->node().group(group);
     if (there == nullptr || there->core().condition() == raft::Condition::forgetful) return false;
+    if (entry.index <= there->core().base().index) return false;
     const auto held = there->core().at(entry.index);
     return !held || held->id() != entry;
   });
