@@ -658,10 +658,12 @@ std::expected<Entry, segments::Lack> Group::entry_in_history(Index index, Contex
   return (*block)->entries.at(index - (*block)->begin.entry.index - 1);
 }
 
-// The first transaction of this time or later, if history knows: an error says why not. The log's first one if history has none.
+// The first transaction of this time or later, if history knows: an error says why not. The log's first one if history has none
+// and reaches that far: it does not, for a while, on a node that has taken a state alone.
 std::expected<TxnId, segments::Lack> Group::first_in_history(std::uint64_t time, Context& context) {
   const auto block = context.archive.read(id_, segments::CommitTime(time), context.out.disk);
-  if (!block && block.error() == segments::Lack::beyond) return state_.first_id();
+  const bool joins = context.archive.end(id_).value_or(segments::Position{}).next_id >= state_.first_id();
+  if (!block && block.error() == segments::Lack::beyond && joins) return state_.first_id();
   if (!block) return std::unexpected(block.error());
   for (const Entry& entry : (*block)->entries) {
     const auto transactions = transactions_in(entry);

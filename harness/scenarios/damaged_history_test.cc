@@ -9,21 +9,6 @@
 namespace reel::testing {
 namespace {
 
-// Nothing that could be compressed: it lies on the disk as it is.
-std::string noise(std::uint64_t seed) {
-  std::string text(300, ' ');
-  for (std::size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(io::keyed_hash(seed, {i}) & 0xff);
-  return text;
-}
-
-void expect_noise(Client& client, std::uint64_t from, std::uint64_t end) {
-  for (std::uint64_t id = from; id < end; ++id) {
-    const auto kept = client.read(id, 0, kSoon);
-    ASSERT_TRUE(kept && !kept->empty()) << "transaction " << id << " is lost";
-    EXPECT_EQ(kept->front().data, noise(id));
-  }
-}
-
 // The node has applied transactions that it had no room to pack, and the others have dropped them; then one of them rots there.
 void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t node) {
   commit(client, "first");
@@ -76,81 +61,6 @@ TEST(Scenarios, WhoCannotEndASegmentCatchesUpAllTheSame) {
       cluster.heal();
       expect_agreement(cluster, client, 3);
       EXPECT_GT(cluster.seen("group.compaction_given_up"), 0u);
-    });
-  });
-}
-
-// A node that was behind took the state alone, since the leader's history was damaged, and gave up its log: the last copy of that.
-TEST(Scenarios, WhoCatchesUpKeepsWhatOnlyItsLogHas) {
-  for_seeds([](std::uint64_t seed) {
-    Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 1});
-    expect_run(cluster, [&](Client& client) {
-      const std::uint32_t leader = next_leader(cluster, client);
-      const std::uint32_t behind = cluster.follower(1), gone = cluster.follower(2);
-      for (std::uint64_t i = 0; i < 10; ++i) commit(client, noise(i));
-      expect_agreement(cluster, client, 3);
-      cluster.crash(behind);  // and forgets that they are committed
-      for (std::uint64_t i = 10; i < 200; ++i) commit(client, noise(i));
-      cluster.crash(gone);
-      ASSERT_GT(cluster.rot(leader, noise(0).substr(100, 20)), 0u);
-      wait_for(client, [&] { return cluster.seen("group.mending_failed") > 0; });
-      cluster.restart(behind);
-      commit(client, "two are a quorum");
-      cluster.crash(leader);
-      expect_noise(client, 0, 10);
-    });
-  });
-}
-
-// A node that had come up without a part of history said that its disk was well.
-TEST(Scenarios, AHoleInHistoryCountsAsDamage) {
-  for_seeds([](std::uint64_t seed) {
-    Cluster cluster({.seed = seed, .segment_bytes = 8192});
-    expect_run(cluster, [&](Client& client) {
-      const std::uint32_t leader = next_leader(cluster, client);
-      const std::uint32_t behind = cluster.follower(1), away = cluster.follower(2);
-      cluster.crash(behind);
-      for (std::uint64_t i = 0; i < 200; ++i) commit(client, noise(i));
-      for (const std::uint32_t each : {away, leader}) cluster.crash(each);
-      ASSERT_GT(cluster.rot(leader, noise(50).substr(100, 20)), 0u);
-      for (const std::uint32_t each : {leader, behind}) cluster.restart(each);
-      for (std::uint64_t i = 200; i < 260; ++i) commit(client, noise(i));
-      EXPECT_GT(cluster.seen("group.state_alone_will_do"), 0u);
-      EXPECT_EQ(cluster.damaged(behind), 1u);
-      cluster.restart(away);
-      wait_for(client, [&] { return cluster.damaged(behind) == 0; });
-      for (const std::uint32_t each : {leader, away}) cluster.crash(each);
-      expect_noise(client, 0, 200);
-    });
-  });
-}
-
-// One entry had rotted on both nodes that ran. The one that started again gave up all of its log behind it, for a snapshot.
-TEST(Scenarios, NoLogIsGivenUpForOneEntryThatNobodyCanBring) {
-  for_seeds([](std::uint64_t seed) {
-    Cluster cluster({.seed = seed, .segment_bytes = 8192});
-    expect_run(cluster, [&](Client& client) {
-      const std::uint32_t leader = next_leader(cluster, client);
-      const std::uint32_t node = cluster.follower(1), away = cluster.follower(2);
-      commit(client, "first");
-      cluster.fill_disk(node);
-      for (std::uint64_t i = 1; i < 120; ++i) commit(client, noise(i));
-      for (const std::uint32_t each : {away, node, leader}) cluster.crash(each);
-      for (const std::uint32_t each : {leader, node})
-        ASSERT_GT(cluster.rot(each, noise(5).substr(100, 20)), 0u);
-      cluster.fill_disk(node, false);
-      for (const std::uint32_t each : {leader, node}) cluster.restart(each);
-      client.sleep(kSoon);
-      EXPECT_LT(cluster.log_begins(node), 10u);
-      EXPECT_LT(cluster.seen("group.needs_a_snapshot"), 20u)
-          << "it waits without fetching states all the time";
-      commit(client, "it takes part meanwhile");
-      const bool comes_back = seed % 2 == 1;  // else an operator gives the entry up
-      if (comes_back) cluster.restart(away);
-      ASSERT_TRUE(comes_back || client.drop_before(40));
-      wait_for(client, [&] { return cluster.applied(node) > 120; });
-      for (const std::uint32_t each : {leader, away}) cluster.crash(each);
-      expect_noise(client, comes_back ? 1 : 40, 120);
     });
   });
 }

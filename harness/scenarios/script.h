@@ -9,6 +9,7 @@
 #include <string>
 
 #include "harness/testing/cluster.h"
+#include "io/ports/checksum.h"
 
 namespace reel::testing {
 
@@ -49,6 +50,12 @@ inline constexpr io::Duration kSoon = io::seconds(8);
 inline void commit(Client& client, const std::string& data) {
   const auto committed = client.append({.data = data}, 0, kSoon);
   ASSERT_TRUE(committed.has_value()) << data << ": " << committed.error().text;
+}
+// Nothing that could be compressed: it lies on the disk as it is.
+inline std::string noise(std::uint64_t seed, std::size_t bytes = 300) {
+  std::string text(bytes, ' ');
+  for (std::size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(io::keyed_hash(seed, {i}) & 0xff);
+  return text;
 }
 // Every node has applied what is committed.
 inline void expect_agreement(Cluster& cluster, Client& client, std::uint32_t nodes) {

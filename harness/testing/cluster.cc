@@ -267,13 +267,24 @@ std::expected<Committed, NotCommitted> Client::resolve(std::uint32_t partition, 
 
 std::optional<std::vector<Read>> Client::read(std::uint64_t from, std::uint32_t partition,
                                               io::Duration limit) {
+  return feed({group_of(partition), TxnId(from), kFeedCallBytesMax, {}}, limit);
+}
+
+std::optional<std::vector<Read>> Client::read_since(std::uint64_t time, std::uint32_t partition,
+                                                    io::Duration limit) {
+  FeedCall call{group_of(partition), TxnId(), kFeedCallBytesMax, {}};
+  call.from_time = time;
+  return feed(call, limit);
+}
+
+std::optional<std::vector<Read>> Client::feed(const FeedCall& call, io::Duration limit) {
   if (inside_.owner.feeds_held) return std::vector<Read>();
-  const auto result =
-      inside_.ask<FeedResult>(FeedCall{group_of(partition), TxnId(from), kFeedCallBytesMax, {}}, limit);
+  const auto result = inside_.ask<FeedResult>(call, limit);
   if (!result) return std::nullopt;
   std::vector<Read> read;
   for (const Bytes& payload : result->entries) {
-    log::for_each_transaction(payload.span(), TxnId(from), [&](const log::Transaction& transaction) {
+    log::for_each_transaction(payload.span(), call.from, [&](const log::Transaction& transaction) {
+      if (transaction.time < call.from_time) return;
       const auto data = transaction.record.data;
       read.push_back({transaction.id.value, transaction.time, transaction.record.header,
                       std::string(reinterpret_cast<const char*>(data.data()), data.size())});

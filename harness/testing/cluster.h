@@ -121,6 +121,9 @@ class Client {
   // What a node knows to be committed, from this id on; an empty answer is one, too. Nothing: no answer in time.
   std::optional<std::vector<Read>> read(std::uint64_t from, std::uint32_t partition = 0,
                                         io::Duration limit = io::seconds(30));
+  // The same from the first transaction on whose commit time is this one or later.
+  std::optional<std::vector<Read>> read_since(std::uint64_t time, std::uint32_t partition = 0,
+                                              io::Duration limit = io::seconds(30));
   // How many transactions the partition holds: linearizable.
   std::optional<std::uint64_t> high_water(std::uint32_t partition = 0, io::Duration limit = io::seconds(30));
   // Asks the partition's state machine: linearizable. Nothing: no answer in time, or there is no machine.
@@ -141,6 +144,7 @@ class Client {
   friend class Cluster;
   struct Inside;
   explicit Client(Inside& inside) : inside_(inside) {}
+  std::optional<std::vector<Read>> feed(const FeedCall& call, io::Duration limit);
   Inside& inside_;
 };
 
