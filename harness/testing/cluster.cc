@@ -373,6 +373,9 @@ Cluster::Cluster(const ClusterOptions& options) : world_(std::make_unique<World>
     world.cluster.add_node(node);
     world.world.boot(id);
   }
+  // Else what a test does to a node first may come before its boot, and to nothing.
+  while (!std::ranges::all_of(world.voters, [&world](NodeId id) { return world.world.running(id); }))
+    world.world.step();
 }
 
 Cluster::~Cluster() = default;

@@ -188,5 +188,13 @@ TEST(TestingCluster, RepeatsBitForBit) {
   EXPECT_NE(chain(1), chain(2));
 }
 
+// A crash before anything else could find the node not yet booted: the test would run with one that it believes to be down.
+TEST(TestingCluster, ANodeThatCrashesAtOnceStaysDown) {
+  Cluster cluster;
+  cluster.crash(3);
+  EXPECT_TRUE(cluster.run([](Client& client) { EXPECT_TRUE(client.append({.data = "two are a quorum"})); }));
+  EXPECT_EQ(cluster.term(3), 0u);
+}
+
 }  // namespace
 }  // namespace reel::testing::cluster_test
