@@ -180,7 +180,12 @@ void name_missing_shards(const std::vector<SeedRange>& ranges, std::vector<std::
   for (const SeedRange& range : ranges) given[{range.first, range.last, range.shards}].insert(range.shard);
   for (const auto& [range, shards] : given) {
     const std::uint32_t all = std::get<2>(range);
-    if (shards.size() == all) continue;
+    const auto covers = [&wanted = range](const auto& other) {
+      const auto [first, last, count] = other.first;
+      const bool has_all = other.second.size() == count && last != kNoLastSeed;
+      return has_all && first <= std::get<0>(wanted) && std::get<1>(wanted) <= last;
+    };
+    if (shards.size() == all || std::ranges::any_of(given, covers)) continue;
     std::uint32_t first = 1;
     while (shards.contains(first)) ++first;
     gaps.push_back(fmt::format("{} of {} shards are there, and not {}/{}", shards.size(), all, first, all));

@@ -355,6 +355,10 @@ TEST_F(CampaignFiles, ShardsMergeIntoTheWhole) {
   EXPECT_TRUE(merged->gaps.empty());
   EXPECT_EQ(merge_campaigns({files[0], files[2]}).value().gaps,
             std::vector<std::string>{"2 of 3 shards are there, and not 2/3"});
+  CampaignOptions unsharded = campaign_of(31, break_rules);
+  unsharded.file = file("unsharded");
+  (void)run(unsharded);
+  EXPECT_TRUE(merge_campaigns({files[0], unsharded.file}).value().gaps.empty());
   const std::string cut = file("cut");
   std::filesystem::copy_file(files[0], cut);
   std::filesystem::resize_file(cut, std::filesystem::file_size(cut) - 1);
