@@ -42,7 +42,7 @@ std::optional<ArchiveRequest> CatchUp::question() const {
     return ArchiveRequest{true, snapshot_file_ ? snapshot_.end.entry.index : wanted_, block_};
   }
   if (step_ != Step::history || (segment_ && !segment_->has_room())) return std::nullopt;
-  return ArchiveRequest{false, next_entry(), 0};
+  return ArchiveRequest{false, ahead_.asks.value_or(next_entry()), 0};
 }
 
 bool CatchUp::take(NodeId from, const ArchiveReply& reply, DiskQueue& out) {
@@ -50,6 +50,10 @@ bool CatchUp::take(NodeId from, const ArchiveReply& reply, DiskQueue& out) {
   if (!asked || reply.snapshot != asked->snapshot || reply.block != asked->block) return false;
   const bool is_later = reply.snapshot && reply.block == 0 && reply.index > asked->index;
   if (reply.index != asked->index && !is_later) return false;
+  if (ahead_.asks) {
+    take_ahead(reply);
+    return true;
+  }
   if (is_later && snapshot_file_) return drop_snapshot(out);  // of which no block has come yet
   const bool somebody_had_it = source_ != NodeId() || resumed();
   if (reply.blocks.empty() && somebody_had_it && from != source_ && ++refusals_ < kRefusalsMax) return false;
@@ -145,13 +149,44 @@ void CatchUp::begin_segment(const segments::Position& at, DiskQueue& out) {
   segment_->start(out);
 }
 
-bool CatchUp::take_history(const Bytes& block, DiskQueue& out) {
-  if (block.size() < segments::kBlockHeadBytes) return false;
+std::optional<segments::BlockHead> CatchUp::head_of_history(const Bytes& block) const {
+  if (block.size() < segments::kBlockHeadBytes) return std::nullopt;
   const auto head = segments::decode_block_head(block.span().first(segments::kBlockHeadBytes));
   if (!head || head->cluster != stamp_.cluster || head->group != group_ ||
       head->kind != segments::FileKind::segment) {
-    return false;
+    return std::nullopt;
   }
+  return *head;
+}
+
+bool CatchUp::skips(const ArchiveReply& reply, TxnId low_water) const {
+  if (!brings_history() || reply.snapshot || reply.index != next_entry() || reply.blocks.empty())
+    return false;
+  const auto head = head_of_history(reply.blocks.front());
+  return head && head->begin.entry.index >= next_entry() && head->begin.next_id > low_water;
+}
+
+bool CatchUp::look_ahead() {
+  REEL_ASSERT(brings_history());
+  if (std::exchange(ahead_.from, next_entry()) != next_entry()) ahead_.asks = ahead_.from;
+  return ahead_.asks.has_value();
+}
+
+void CatchUp::take_ahead(const ArchiveReply& reply) {
+  REEL_ASSERT(ahead_.asks == reply.index && ahead_.from == next_entry());
+  ahead_.asks.reset();
+  const Index further = reply.index + (reply.index - ahead_.from + 1);
+  if (const auto head = reply.blocks.empty() ? std::nullopt : head_of_history(reply.blocks.front())) {
+    ahead_.begin = head->begin.entry;
+    ahead_.end = head->end.entry;
+  } else if (reply.index < snapshot_.end.entry.index) {
+    ahead_.asks = std::min(further, snapshot_.end.entry.index);
+  }
+}
+
+bool CatchUp::take_history(const Bytes& block, DiskQueue& out) {
+  const auto head = head_of_history(block);
+  if (!head) return false;
   const Index target = snapshot_.end.entry.index;
   if (!segment_) {
     // Whoever answered has nothing older: then neither has anybody, soon. If that is true of all up to the snapshot, it will do;
@@ -183,6 +218,7 @@ bool CatchUp::take_history(const Bytes& block, DiskQueue& out) {
 
 void CatchUp::take(const Entry& entry, DiskQueue& out) {
   REEL_ASSERT(step_ == Step::history && entry.identity.index == next_entry());
+  ahead_.asks.reset();
   if (!segment_) begin_segment(history_, out);
   const auto transactions = transactions_in(entry);
   if (!transactions || !segments::may_follow(segment_->end(), entry.identity, *transactions)) {

@@ -9,14 +9,17 @@
 //   takes its place.
 // - whole() only when all of it is durable.
 //
-// The log here may have the last copy of what others cannot bring. So after an attempt has failed, the next ones take from it what
-// they can, and the snapshot alone does not do while more of it waits behind a damaged entry (group_history.cc). The log still goes
-// with entries that are not known here to be committed (after a restart, if the term has changed since), that do not join the
-// history here, or that lie before the history of whoever answers.
+// The log here may have the last copy of what others cannot bring. So once somebody has failed to, history is taken from it as far
+// as that goes, and the snapshot alone does not do while more of it waits behind a damaged entry (group_history.cc). A restart forgets
+// what is committed; any later committed entry of the same term says it again (Raft §5.3). The log still goes with last copies
+// - if others can read no such entry close behind them;
+// - behind a damaged entry, if the history of whoever answers begins later: a node that is behind cannot know that it is not dropped;
+// - if a restart finds a snapshot that was brought, and fits that log.
 //
 // Memory: an answer, and what WriterOptions allows to wait for the disk.
 #pragma once
 
+#include <array>
 #include <optional>
 #include <vector>
 
@@ -56,7 +59,14 @@ class CatchUp {
   bool take(NodeId from, const ArchiveReply& reply, DiskQueue& out);
   // Of history that is being brought, the entry that comes next.
   Index next_entry() const { return (segment_ ? segment_->end() : history_).entry.index + 1; }
-  // That one, committed, out of the log here. Requires that the question is for it.
+  // The answer is to the question, and begins behind what was asked for although the cluster has not dropped all that.
+  [[nodiscard]] bool skips(const ArchiveReply& reply, TxnId low_water) const;
+  // Before next_entry() is asked for, finds a block that holds it or soon follows it: at twice the distance each time, up to the
+  // snapshot. Once for each next_entry(). True until that has ended. Requires brings_history().
+  bool look_ahead();
+  // Entries that are committed: the snapshot's last one, and those at both ends of the block that was last found so.
+  std::array<EntryId, 3> landmarks() const { return {snapshot_.end.entry, ahead_.begin, ahead_.end}; }
+  // The next entry, committed, out of the log here. Requires that the question is for it.
   void take(const Entry& entry, DiskQueue& out);
   // False if the result is not one of its own.
   bool on_disk(const io::DiskResult& result, DiskQueue& out);
@@ -82,6 +92,14 @@ class CatchUp {
     giving_up,
     failed
   };
+  struct Ahead {
+    Index from;
+    std::optional<Index> asks;
+    EntryId begin;
+    EntryId end;
+  };
+  std::optional<segments::BlockHead> head_of_history(const Bytes& block) const;
+  void take_ahead(const ArchiveReply& reply);
   bool take_answer(const ArchiveReply& reply, DiskQueue& out);
   bool take_snapshot(const ArchiveReply& reply, DiskQueue& out);
   bool drop_snapshot(DiskQueue& out);
@@ -106,6 +124,7 @@ class CatchUp {
   std::uint32_t block_ = 0;     // of it, that comes next
   bool resumes_ = false;        // until it is known which are there
   std::uint32_t resumed_at_ = 0;
+  Ahead ahead_;
   NodeId source_;
   std::uint32_t refusals_ = 0;  // in a row, of others than the source
   std::uint64_t segment_bytes_ = 0;

@@ -446,6 +446,8 @@ class Group {
   void advance_front(Context& context);
   void forget_to(Index last, Context& context);
   void catch_up(Context& context);
+  bool can_begin_segment(const Context& context) const;
+  bool may_rescue() const;
   std::optional<Index> next_to_rescue() const;
   bool rescue_from_log(Context& context);
   void begin_catch_up(Index wanted, NodeId from, Context& context);
@@ -465,6 +467,7 @@ class Group {
   void remove_damage_ahead(Context& context);
   void give_up_damaged_snapshots(Context& context);
   bool repair_from_history(Index last, Context& context);
+  TxnId low_water(const Context& context) const;
   bool is_before_low_water(Index entry, const Context& context) const;
   std::uint64_t next_time(const Context& context) const;
   bool answer_archive(const Ask& ask, Context& context);

@@ -337,9 +337,13 @@ bool Group::repair_from_history(Index last, Context& context) {
   return !dropped;
 }
 
+TxnId Group::low_water(const Context& context) const {
+  return context.cluster == nullptr ? TxnId() : context.cluster->low_water(id_);
+}
+
 // Also of a mark that never rose: segments without transactions go as soon as anything does.
 bool Group::is_before_low_water(Index entry, const Context& context) const {
-  const TxnId mark = context.cluster == nullptr ? TxnId() : context.cluster->low_water(id_);
+  const TxnId mark = low_water(context);
   if (mark < state_.first_id()) return false;
   return mark >= state_.next_id() || entry < state_.entry_of(mark);
 }
@@ -351,11 +355,13 @@ void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
   if (catch_up_ || mender_ || context.archive.replacing(id_)) return;
   note(NoteMark{"group.needs_a_snapshot"}, context);
   std::optional<segments::Summary> here;
+  segments::Position history = context.archive.end(id_).value_or(segments::Position{});
   for (const segments::Summary& snapshot : context.archive.files(id_, segments::FileKind::snapshot)) {
     if (snapshot.end.entry.index >= wanted) here = snapshot;
+    // What was missing before the log already is left to the mender: the log is to be reached.
+    if (snapshot.end.entry == core_.base()) history = std::max(history, snapshot.end);
   }
-  catch_up_.emplace(context.stamp, id_, options_.compactor, wanted,
-                    context.archive.end(id_).value_or(segments::Position{}), here);
+  catch_up_.emplace(context.stamp, id_, options_.compactor, wanted, history, here);
   if (!here) {
     if (const auto draft = context.archive.take_draft(id_, wanted))
       catch_up_->resume(*draft, context.out.disk);
@@ -378,13 +384,22 @@ void Group::replace_state(Context& context) {
   begin_catch_up(core_.base().index, whom_to_ask(), context);
 }
 
-// Of the history that is yet to be brought, the first entry that the log here can read and knows to be committed.
+// Of the history that is yet to be brought, the log here has the first entry, or one that was never committed in its place.
+bool Group::may_rescue() const {
+  return catch_up_->brings_history() && catch_up_->next_entry() >= core_.first_index() &&
+         catch_up_->next_entry() <= core_.durable_index();
+}
+
+// Of that history, the first entry that the log can read and knows to be committed.
 std::optional<Index> Group::next_to_rescue() const {
-  if (!catch_up_->brings_history() || catch_up_->next_entry() < core_.first_index()) return std::nullopt;
-  const EntryId end = catch_up_->snapshot().end.entry;
-  Index last = std::min(end.index, core_.durable_index());
-  // Whoever made the snapshot's last entry made all of its term before it, on top of the same log (Raft §5.3).
-  if (last > core_.commit() && core_.term_at(last) != end.term) last = core_.commit();
+  if (!may_rescue()) return std::nullopt;
+  const Index end = std::min(catch_up_->snapshot().end.entry.index, core_.durable_index());
+  Index last = std::min(end, core_.commit());
+  // Whoever made a committed entry made all of its term before it, on top of the same log (Raft §5.3).
+  for (const EntryId committed : catch_up_->landmarks()) {
+    const Index here = std::min(end, committed.index);
+    if (here > last && core_.term_at(here) == committed.term) last = here;
+  }
   Index next = catch_up_->next_entry();
   while (next <= last && core_.fault_at(next) != nullptr) ++next;
   return next <= last ? std::optional(next) : std::nullopt;
@@ -403,6 +418,11 @@ bool Group::rescue_from_log(Context& context) {
   return false;
 }
 
+// A broken file under its name is not mended before there is a state again.
+bool Group::can_begin_segment(const Context& context) const {
+  return context.archive.free({id_, segments::FileKind::segment, catch_up_->next_entry()});
+}
+
 void Group::catch_up(Context& context) {
   REEL_ASSERT(catch_up_);
   if (catch_up_->failed()) {
@@ -417,10 +437,11 @@ void Group::catch_up(Context& context) {
   }
   const bool rescues =
       catch_ups_failed_ > 0 || REEL_BUGGIFY(options_.rare, "group.prefers_its_log", core_.last_index().value);
-  // A broken file under the name of the next segment is not mended before there is a state again.
-  const bool can_write = context.archive.free({id_, segments::FileKind::segment, catch_up_->next_entry()});
+  const bool can_write = can_begin_segment(context);
   if (rescues && can_write && rescue_from_log(context)) return;
-  if (catch_ups_failed_ >= kCatchUpsWithHistory && catch_up_->brings_history()) {
+  const bool looks = rescues && may_rescue() && !next_to_rescue() && catch_up_->look_ahead();
+  if (looks) note(NoteMark{"group.asks_what_is_committed"}, context);
+  if (catch_ups_failed_ >= kCatchUpsWithHistory && catch_up_->brings_history() && !looks) {
     const bool serves = compactor_ && catch_up_->snapshot().end.entry.index <= state_.applied();
     const bool waits = serves || (can_write && next_to_rescue());
     note(NoteMark{waits ? "group.waits_with_its_log" : "group.state_alone_will_do"}, context);
@@ -431,6 +452,10 @@ void Group::catch_up(Context& context) {
   if (context.pinned == id_ && catch_up_->brings_history() &&
       context.archive.end(id_).value_or(segments::Position{}).entry.index >= core_.last_index()) {
     note(NoteMark{"group.history_comes_later"}, context);
+    catch_up_->leave_history_out();
+  }
+  if (catch_up_->brings_history() && !may_rescue() &&
+      REEL_BUGGIFY(options_.rare, "group.state_comes_first", catch_up_->next_entry().value)) {
     catch_up_->leave_history_out();
   }
   if (catch_up_->whole()) return install(context);
@@ -457,7 +482,13 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
     mend_ask_at_ = mend_at_ = context.now.monotonic;
     return;
   }
-  if (!catch_up_ || !catch_up_->take(from, reply, context.out.disk)) return;
+  if (!catch_up_) return;
+  const bool skips = may_rescue() && catch_up_->skips(reply, low_water(context));
+  if (skips && (catch_ups_failed_ == 0 || (can_begin_segment(context) && next_to_rescue() == reply.index))) {
+    catch_ups_failed_ = std::max(catch_ups_failed_, 1u);  // the log comes first
+  } else if (!catch_up_->take(from, reply, context.out.disk)) {
+    return;
+  }
   catch_up_from_ = from;
   asked_ = false;
   ask_at_ = context.now.monotonic;

@@ -30,7 +30,9 @@ void Group::mend(Context& context) {
   }
   if (mender_->failed()) {
     note(NoteMark{"group.mending_failed"}, context);
+    if (mender_->place() == kBehindAll) mend_behind_ = kBehindAll;  // else no other damage has its turn again
     mender_.reset();
+    mend_helper_ = NodeId();
     mend_at_ = now + options_.election_timeout * 2;  // whoever wanted it gone comes first
     return;
   }
@@ -44,7 +46,7 @@ void Group::mend(Context& context) {
   if (next_from_log()) return;
   if (++mends_in_vain_ > kAsksInVain) {
     mend_behind_ = mender_->place();
-    mender_->give_up(context.out.disk);
+    mender_->end_here(context.out.disk);
     mend_at_ = now;
     return;
   }
@@ -85,7 +87,9 @@ void Group::look_for_damage(Context& context) {
   give_up_damaged_snapshots(context);
   const segments::Position& written = compactor_->written();
   const TxnId low_water = context.cluster == nullptr ? TxnId(UINT64_MAX) : context.cluster->low_water(id_);
-  const auto what = next_mending(context.archive, id_, written, low_water, mend_behind_);
+  const std::uint64_t draw =
+      io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
+  const auto what = next_mending(context.archive, id_, written, low_water, mend_behind_, draw);
   if (!what) {
     if (std::exchange(mend_behind_, Index()) != Index())
       mend_at_ = context.now.monotonic + options_.election_timeout * kMendAgain;

@@ -101,13 +101,13 @@ bool Group::refuse_lack(io::CallId call, segments::Lack lack, Context& context) 
 
 bool Group::refuse_dropped(io::CallId call, Context& context) const {
   note(NoteMark{"group.history_is_dropped"}, context);
-  const TxnId low_water = context.cluster == nullptr ? TxnId() : context.cluster->low_water(id_);
-  refuse(call, ErrorCode::truncated, context, std::max(low_water, state_.base().next).value);
+  refuse(call, ErrorCode::truncated, context, std::max(low_water(context), state_.base().next).value);
   return true;
 }
 
-// What lies before history is dropped if this node has everything that is kept; else others may have it.
+// What lies before history, or between it and the log, is dropped if this node has everything that is kept; else others may have it.
 bool Group::is_dropped(segments::Lack lack, const Context& context) const {
+  if (lack == segments::Lack::beyond) return state_.first_id() <= low_water(context);
   const segments::Summary* oldest = context.archive.segment(id_, 0);
   return lack == segments::Lack::before && oldest != nullptr && context.cluster != nullptr &&
          oldest->begin.next_id <= context.cluster->low_water(id_);

@@ -31,12 +31,13 @@ const segments::Damage* damage_at(const std::vector<segments::Damage>& damages, 
 }  // namespace
 
 std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group, const Position& written,
-                                    TxnId low_water, Index behind) {
-  if (archive.replacing(group) || behind.value == UINT64_MAX) return std::nullopt;
+                                    TxnId low_water, Index behind, std::uint64_t draw) {
+  if (archive.replacing(group) || behind == kBehindAll) return std::nullopt;
   const std::vector<segments::Summary> files = archive.files(group, FileKind::segment);
   const std::vector<segments::Damage> damages = archive.damages(group);
   const auto damage = std::ranges::find_if(damages, [behind](const segments::Damage& each) {
-    return can_be_mended(each) && each.file.index > behind;
+    const bool gap_goes_on = each.problem == segments::Problem::missing && each.last > behind;
+    return can_be_mended(each) && (each.file.index > behind || gap_goes_on);
   });
   Mending what;
   if (damage != damages.end()) {
@@ -49,14 +50,23 @@ std::optional<Mending> next_mending(const segments::Archive& archive, GroupId gr
     const Index end = files.empty() ? Index() : files.back().end.entry.index;
     what = {end + 1, written.entry.index};
     const bool front_is_lost = !files.empty() && files.front().begin.next_id > low_water;
-    const bool is_known = what.last < what.first || what.first <= behind;
+    const bool is_broken = damage_at(damages, what.last) != nullptr && what.first <= behind;
+    const bool is_known = what.last < what.first || what.last <= behind || is_broken;
     if (is_known && !front_is_lost) return std::nullopt;
     if (is_known) {
       const Position& begin = files.front().begin;
-      return Mending{Index(1), begin.entry.index, std::nullopt, begin, {}, true};
+      return Mending{Index(1),
+                     begin.entry.index,
+                     std::nullopt,
+                     begin,
+                     {},
+                     true,
+                     damage_at(damages, begin.entry.index) == nullptr};
     }
   }
   if (what.last < what.first) return std::nullopt;
+  if (what.first <= behind) what.first = behind + 1 + draw % (what.last - behind);
+  what.is_gap = archive.free({group, FileKind::segment, what.first});
   if (what.first == Index(1)) what.begin = Position{};
   if (what.last == written.entry.index) what.end = written;
   for (const segments::Summary& file : files) {
@@ -183,6 +193,13 @@ bool Mender::take_block(const Bytes& block, DiskQueue& out) {
 }
 
 // ---- the end
+
+void Mender::end_here(DiskQueue& out) {
+  REEL_ASSERT(question().has_value());
+  if (!what_.is_gap || raw_bytes_ == 0) return give_up(out);
+  sealing_ = true;
+  file_->seal(out);
+}
 
 void Mender::give_up(DiskQueue& out) {
   REEL_ASSERT(!written());

@@ -779,12 +779,26 @@ void Node::merge_sends(Effects& out) const {
 
 bool Node::ready() const { return serving_ && !halted_; }
 
+// For which there is not even a damaged file: between its segments, behind them, or before them.
+bool Node::lacks_history(const Group& group) const {
+  if (archive_->has_hole(group.id())) return true;
+  const Group& cluster = *groups_.front();
+  const TxnId wanted =
+      std::max(cluster.coordinator()->state().low_water(group.id()), group.state().base().next);
+  const TxnId end = archive_->end(group.id()).value_or(segments::Position{}).next_id;
+  if (std::max(wanted, end) < group.state().first_id()) return true;
+  // After a start, the mark by which segments went may have yet to be applied again.
+  const raft::Core& core = cluster.core();
+  const bool knows_marks = core.leader() != NodeId() && core.term_at(core.commit()) == core.term() &&
+                           cluster.state().applied() == core.commit();
+  return knows_marks && first_kept(group) > wanted;
+}
+
 std::uint64_t Node::damaged_places() const {
   std::uint64_t places = archive_ ? archive_->totals().damaged : 0;
   for (const auto& group : groups_) {
     places += group->core().faults().size();
-    // History for which there is not even a damaged file.
-    if (archive_ && !archive_->is_damaged(group->id()) && archive_->has_hole(group->id())) ++places;
+    if (archive_ && !archive_->is_damaged(group->id()) && lacks_history(*group)) ++places;
   }
   return places;
 }

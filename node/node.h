@@ -153,6 +153,7 @@ class Node {
   TxnId next_low_water(const Group& group, io::Duration look, const Context& context);
   TxnId first_kept(const Group& group) const;
   void settle(const io::Now& now, Effects& out);
+  bool lacks_history(const Group& group) const;
   std::uint64_t damaged_places() const;
   bool is_healed(const Findings::Cause& cause) const;
   void keep_tables(const io::Now& now, Effects& out);

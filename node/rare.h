@@ -63,6 +63,7 @@ inline constexpr std::array kRarePlaces = std::to_array<RarePlace>({
     {"group.high_water_confirmed"},  // by a round that nobody asked for
     {"group.compacts_early", 64},    // a segment of the little that there is
     {"group.prefers_its_log", 2},    // for history that others would have brought
+    {"group.state_comes_first", 2},  // and history later, as when the journal is full
     {"journal.tiny_batch"},          // a batch of one record
     {"journal.small_window"},        // one batch on its way
     {"journal.sync_for_one"},        // a sync covers one batch

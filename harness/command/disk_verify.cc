@@ -4,9 +4,11 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "harness/command/command.h"
 #include "harness/disk/journal_files.h"
+#include "harness/disk/rehearsal.h"
 #include "harness/disk/sealed_files.h"
 #include "node/segments/file_check.h"
 
@@ -117,6 +119,37 @@ std::vector<SealedFinding> missing_states(const std::string& directory) {
   return missing;
 }
 
+// And history up to there. A later segment than those that were read is told as damaged, or a running node has just made it.
+std::vector<SealedFinding> missing_ends(const std::string& directory, const SealedDirectory& sealed) {
+  const auto tables = read_tables(directory);
+  if (!tables) return {};
+  std::map<GroupId, Index> ends;
+  for (const SealedFile& file : sealed.files) {
+    const segments::Summary& summary = file.seal.summary;
+    if (summary.kind == FileKind::segment)
+      ends[summary.group] = std::max(ends[summary.group], summary.end.entry.index);
+  }
+  std::set<GroupId> going_on;
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
+       it.increment(error)) {
+    const auto name = segments::name_from(it->path().filename().string());
+    if (name && name->kind == FileKind::segment && name->index > ends[name->group])
+      going_on.insert(name->group);
+  }
+  std::vector<SealedFinding> missing;
+  for (const auto& [group, log] : tables->manifest) {
+    const Index first = ends[group] + 1;
+    if (error || going_on.contains(group) || first >= log.first) continue;
+    missing.push_back({text_of(segments::FileName{group, FileKind::segment, first}), std::nullopt,
+                       std::string(kNoSuchFile) + " (no harm if retention has dropped all that)", group,
+                       FileKind::segment, first, log.first - 1});
+  }
+  // What is dropped stands in the cluster's log, which takes a node to read.
+  if (!missing.empty() && rehearse_start(directory).status.damaged == 0) missing.clear();
+  return missing;
+}
+
 Exit verify(const VerifyFlags& flags) {
   const auto journal = survey_journal(flags.directory);
   if (!journal) refuse(journal.error());
@@ -126,6 +159,8 @@ Exit verify(const VerifyFlags& flags) {
   for (const JournalFinding& finding : journal->findings) findings.push_back(told(finding));
   for (const SealedFinding& finding : sealed->findings) findings.push_back(told(finding));
   for (const SealedFinding& finding : missing_states(flags.directory)) findings.push_back(told(finding));
+  for (const SealedFinding& finding : missing_ends(flags.directory, *sealed))
+    findings.push_back(told(finding));
   if (flags.json) {
     ordered_json all = ordered_json::array();
     for (const Finding& finding : findings) all.push_back(json_of(finding));

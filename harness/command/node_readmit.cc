@@ -25,7 +25,7 @@ Exit run_readmit(const ReadmitFlags& flags) {
   if (!made->stranger.empty()) {
     fmt::print("what it held is in {}: that belongs to {}, which may need it\n", made->aside, made->stranger);
   } else if (!made->aside.empty()) {
-    fmt::print("what it held is in {}: remove that when the node counts again\n", made->aside);
+    fmt::print("what it held is in {}: remove that when `reel status` calls every disk ok\n", made->aside);
   }
   fmt::print("start the node: it counts again when every other node of the cluster has answered it once\n");
   return Exit::ok;

@@ -18,7 +18,7 @@ struct Rehearsal {
   StatusResult status;                  // then, as it knows itself
 };
 
-// The caller keeps others out of the directory.
+// Unless the caller keeps others out of the directory, what they change may pass for damage.
 [[nodiscard]] Rehearsal rehearse_start(const std::string& directory);
 
 }  // namespace reel::harness

@@ -1113,6 +1113,22 @@ class Files(Contract):
         self.refused(FINDING, ["holds no node's data"], "disk", "verify", self.directory)
         self.refused(FINDING, ["No such file"], "disk", "verify", self.directory / "nosuch")
 
+    def test_disk_verify_misses_the_end_of_history(self):
+        """History that ends before the log begins has no gap between any two of its files."""
+        cluster = self.cluster(nodes=1, settings="segment_mib = 1\n")
+        data = cluster.data_of(1)
+        while not (snapshots := list(data.glob("snapshot-*"))):
+            cluster.append([b"x" * 100_000] * 12)
+        while any(each.exists() for each in snapshots):  # then the log begins behind them
+            cluster.append([b"x" * 100_000] * 12)
+        cluster.terminate(1)
+        self.succeeds("disk", "verify", data)
+        for segment in data.glob("segment-*"):
+            segment.unlink()
+        done = run_reel(REEL, "disk", "verify", data, "--json")
+        self.assertEqual(done.returncode, FINDING)
+        self.assertEqual([each["first_entry"] for each in json.loads(done.stdout)["findings"]], [1])
+
     def dump(self, directory, *flags):
         return [json.loads(line) for line in self.succeeds("disk", "dump", directory, "--json", *flags).splitlines()]
 

@@ -1,6 +1,7 @@
 // A node catches up while nobody can bring all of history: what it keeps of its own log, and what it says of what it lacks.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <string>
 
 #include "harness/scenarios/script.h"
@@ -15,12 +16,34 @@ void rot_frail(Cluster& cluster, std::uint32_t node, std::uint64_t id) {
   ASSERT_GT(cluster.rot(node, frail(id).substr(kFrailBytes / 2, 20)), 0u);
 }
 
+void lose_first_block(Cluster& cluster, std::uint32_t node) {
+  ASSERT_GT(cluster.mistake(node, noise(0).substr(100, 20), DiskMistake::lost_write), 0u);
+}
+
 void expect_noise(Client& client, std::uint64_t from, std::uint64_t end) {
   for (std::uint64_t id = from; id < end; ++id) {
     const auto kept = client.read(id, 0, kSoon);
     ASSERT_TRUE(kept && !kept->empty()) << "transaction " << id << " is lost";
     EXPECT_TRUE(kept->front().data == noise(id) || kept->front().data == frail(id)) << id;
   }
+}
+
+std::array<std::uint32_t, 2> others_than(std::uint32_t node) { return {node % 3 + 1, (node + 1) % 3 + 1}; }
+
+// A follower misses 200 transactions, of which one rots on both other nodes before it is back. Who it is; its disk is
+// left full, so that no segment of its own follows.
+std::uint32_t catch_up_without(Cluster& cluster, Client& client, std::uint64_t lost) {
+  (void)next_leader(cluster, client);
+  const std::uint32_t late = cluster.follower(1);
+  cluster.crash(late);
+  for (std::uint64_t i = 0; i < 200; ++i) commit(client, i == lost ? frail(i) : noise(i));
+  for (const std::uint32_t other : others_than(late)) rot_frail(cluster, other, lost);
+  cluster.restart(late);
+  wait_for(client, [&] { return cluster.log_begins(late) > 1; }, io::microseconds(100));
+  cluster.fill_disk(late);
+  wait_for(client, [&] { return cluster.applied(late) == 200; });
+  EXPECT_EQ(cluster.damaged(late), 1u) << "its history ends before its log begins";
+  return late;
 }
 
 // A node that was behind took the state alone, since the leader's history was damaged, and gave up its log: the last copy of that.
@@ -35,12 +58,121 @@ TEST(Scenarios, WhoCatchesUpKeepsWhatOnlyItsLogHas) {
       cluster.crash(behind);  // and forgets that they are committed
       for (std::uint64_t i = 10; i < 200; ++i) commit(client, noise(i));
       cluster.crash(gone);
-      ASSERT_GT(cluster.rot(leader, noise(0).substr(100, 20)), 0u);
+      lose_first_block(cluster, leader);
       wait_for(client, [&] { return cluster.seen("group.mending_failed") > 0; });
       cluster.restart(behind);
       commit(client, "two are a quorum");
       cluster.crash(leader);
       expect_noise(client, 0, 10);
+    });
+  });
+}
+
+// A restart forgets what is committed, and a snapshot of a later term does not say it again: the last copy went all the same.
+TEST(Scenarios, HistoryBehindTheDamageTellsWhatIsCommitted) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t first = next_leader(cluster, client);
+      const std::uint32_t behind = cluster.follower(1), second = cluster.follower(2);
+      cluster.fill_disk(behind);
+      for (std::uint64_t i = 0; i < 10; ++i) commit(client, i == 5 ? frail(i) : noise(i));
+      expect_agreement(cluster, client, 3);
+      cluster.crash(behind);
+      cluster.fill_disk(behind, false);
+      for (std::uint64_t i = 10; i < 100; ++i) commit(client, noise(i));
+      ASSERT_TRUE(client.transfer(second));
+      (void)next_leader(cluster, client, first);
+      for (std::uint64_t i = 100; i < 200; ++i) commit(client, noise(i));
+      for (const std::uint32_t each : {first, second}) cluster.crash(each);
+      rot_frail(cluster, second, 5);
+      for (const std::uint32_t each : {second, behind}) cluster.restart(each);
+      wait_for(client, [&] { return cluster.applied(behind) == 200; });
+      cluster.crash(second);
+      expect_noise(client, 0, 10);
+    });
+  });
+}
+
+// Whoever was asked had no older history, which passed for dropped: the log that had it was given up.
+TEST(Scenarios, WhatAnotherNodeLacksIsNotDropped) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t lacking = 3;
+      cluster.crash(lacking);
+      const std::uint32_t leader = next_leader(cluster, client), keeper = cluster.follower(1);
+      cluster.fill_disk(keeper);
+      for (std::uint64_t i = 0; i < 120; ++i) commit(client, noise(i));
+      for (const std::uint32_t each : {keeper, leader}) cluster.crash(each);
+      cluster.fill_disk(keeper, false);
+      lose_first_block(cluster, leader);
+      for (const std::uint32_t each : {leader, lacking}) cluster.restart(each);
+      for (std::uint64_t i = 120; i < 240; ++i) commit(client, noise(i));
+      ASSERT_GT(cluster.seen("group.state_alone_will_do"), 0u);
+      EXPECT_EQ(cluster.damaged(lacking), 1u) << "its history has no beginning";
+      cluster.crash(leader);
+      cluster.restart(keeper);
+      wait_for(client, [&] { return cluster.applied(keeper) == 240; });
+      expect_noise(client, 0, 240);
+    });
+  });
+}
+
+// One transaction was lost everywhere. Every node that came later lacked all behind it, too, and so would the cluster some day.
+TEST(Scenarios, WhatNobodyHasHoldsUpNothingBehindIt) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t late = catch_up_without(cluster, client, 50);
+      cluster.fill_disk(late, false);
+      client.sleep(io::seconds(60));
+      for (const std::uint32_t other : others_than(late)) cluster.crash(other);
+      expect_noise(client, 51, 200);
+    });
+  });
+}
+
+// A node that lacked history fell behind again. Its log did not join its history, and was given up unseen.
+TEST(Scenarios, ALogBehindAGapIsKeptToo) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t late = catch_up_without(cluster, client, 50);
+      commit(client, frail(200));
+      expect_agreement(cluster, client, 3);
+      cluster.isolate(late);
+      for (std::uint64_t i = 201; i < 400; ++i) commit(client, noise(i));
+      for (const std::uint32_t other : others_than(late)) rot_frail(cluster, other, 200);
+      cluster.crash(late);
+      cluster.fill_disk(late, false);
+      cluster.heal();
+      cluster.restart(late);
+      wait_for(client, [&] { return cluster.applied(late) == 400; });
+      EXPECT_GT(cluster.log_begins(late), 210u);
+      for (const std::uint32_t other : others_than(late)) cluster.crash(other);
+      expect_noise(client, 200, 201);
+    });
+  });
+}
+
+// Two nodes lacked the same beginning of history. Each took the other's "nor have I" for help, and neither ever asked the third.
+TEST(Scenarios, WhoLacksTheSameIsNotAskedForEver) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .nodes = 5, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      for (const std::uint32_t each : {4, 5}) cluster.crash(each);
+      for (std::uint64_t i = 0; i < 120; ++i) commit(client, noise(i));
+      for (const std::uint32_t each : {1, 2, 3}) cluster.crash(each);
+      lose_first_block(cluster, 1);
+      for (const std::uint32_t each : {1, 4, 5}) cluster.restart(each);
+      wait_for(client, [&] { return cluster.applied(4) > 0 && cluster.applied(5) > 0; });
+      for (std::uint64_t i = 120; i < 200; ++i) commit(client, noise(i));
+      client.sleep(io::seconds(20));
+      cluster.restart(2);
+      client.sleep(io::seconds(20));
+      for (const std::uint32_t each : {1, 2}) cluster.crash(each);
+      expect_noise(client, 0, 200);
     });
   });
 }
@@ -103,18 +235,11 @@ TEST(Scenarios, AFeedFromATimeSkipsNothingThatANodeLacks) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
-      const std::uint32_t leader = next_leader(cluster, client);
-      const std::uint32_t behind = cluster.follower(1), away = cluster.follower(2);
-      cluster.crash(behind);
-      for (std::uint64_t i = 0; i < 200; ++i) commit(client, noise(i));
+      const std::uint32_t late = catch_up_without(cluster, client, 50);
       const std::uint64_t time = client.read(100).value().at(0).time;
-      for (const std::uint32_t each : {away, leader}) cluster.crash(each);
-      ASSERT_GT(cluster.rot(leader, noise(seed % 2 * 50).substr(100, 20)), 0u);
-      for (const std::uint32_t each : {leader, behind}) cluster.restart(each);
-      wait_for(client, [&] { return cluster.applied(behind) == 200; });
-      cluster.crash(leader);
-      EXPECT_FALSE(client.read_since(time, 0, io::seconds(1)).has_value());
-      cluster.restart(away);
+      for (const std::uint32_t other : others_than(late)) cluster.crash(other);
+      EXPECT_FALSE(client.read_since(time, 0, kSoon).has_value());
+      for (const std::uint32_t other : others_than(late)) cluster.restart(other);
       EXPECT_EQ(client.read_since(time).value().at(0).id, 100u);
     });
   });

@@ -81,7 +81,7 @@ std::expected<void, std::string> serve_node(NodeConfig config) {
       if (!readmitted) return std::unexpected(life.why + " (tried that: " + readmitted.error() + ")");
       fmt::print(stderr,
                  "reel: {}\nreel: done so, with the help of the others. What it held is in {}: remove "
-                 "that when the node counts again, or it will not do so another time\n",
+                 "that when `reel status` calls every disk ok, or the node will not do so another time\n",
                  life.why, readmitted->aside);
       config.record.clear();
       continue;

@@ -167,6 +167,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::optional<Laggard> first_laggard() const;
   bool is_lost_in_core(GroupId group, TxnId next) const;
   bool history_may_heal(NodeId node, GroupId group) const;
+  bool history_may_grow(NodeId node, GroupId group) const;
   std::string who_waits() const;
   std::string unanswered_clients() const;
   std::string reader_positions(GroupId group) const;

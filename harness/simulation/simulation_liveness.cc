@@ -92,6 +92,8 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
       }
       if (history_may_heal(id, group->id()))
         return Laggard{"a damaged segment is not mended", id, group->id()};
+      if (history_may_grow(id, group->id()))
+        return Laggard{"an end of history is not brought", id, group->id()};
       high_water[id_of_group - 1] = std::max(high_water[id_of_group - 1], group->state().next_id());
     }
   }
@@ -155,6 +157,26 @@ bool Simulation::history_may_heal(NodeId node, GroupId group) const {
     if (held) return true;
   }
   return false;
+}
+
+// Does it lack transactions before its first segment, or between its last one and its log, that somebody in the core could bring?
+bool Simulation::history_may_grow(NodeId node, GroupId group) const {
+  const node::Node& here = driver(node)->node();
+  const TxnId mark = here.group(kClusterGroup)->coordinator()->state().low_water(group);
+  const segments::Summary* oldest = here.archive()->segment(group, 0);
+  const segments::Position begin = oldest == nullptr ? segments::Position{} : oldest->begin;
+  const segments::Position end = here.archive()->end(group).value_or(segments::Position{});
+  const Index base = here.group(group)->core().base().index;
+  const bool lacks_end = end.entry.index < base && mark < here.group(group)->state().first_id();
+  if (begin.next_id <= mark && !lacks_end) return false;
+  return std::ranges::any_of(core_, [&](NodeId other) {
+    const segments::Archive* there = driver(other) == nullptr ? nullptr : driver(other)->node().archive();
+    if (there == nullptr || there->segment(group, 0) == nullptr) return false;
+    const Index first = there->segment(group, 0)->begin.entry.index + 1;
+    const auto brings = [&](Index from, Index to) { return from <= to && there->holds(group, from, to); };
+    return (begin.next_id > mark && brings(first, begin.entry.index)) ||
+           (lacks_end && brings(std::max(first, end.entry.index + 1), base));
+  });
 }
 
 void Simulation::heal_and_settle() {
