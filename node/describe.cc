@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "io/ports/hex.h"
+#include "node/log/record.h"
 
 namespace reel::node {
 namespace {
@@ -114,7 +115,12 @@ struct Call {
            span_of(call.first.value, call.first.value + std::max(1u, call.count) - 1);
   }
   std::string operator()(const FeedCall& call) const {
-    return in_group(call.group) + "feed from " + number(call.from.value);
+    std::string text = in_group(call.group) + "feed from " + number(call.from.value);
+    if (call.from_time != 0) text += " since time " + number(call.from_time);
+    if (call.filter.header_mask != 0)
+      text += ", header & " + number(call.filter.header_mask) + " = " + number(call.filter.header_value);
+    if (call.filter.lock) text += ", key " + first_digits(call.filter.lock->high);
+    return text;
   }
   std::string operator()(const HighWaterCall& call) const { return in_group(call.group) + "high water?"; }
   std::string operator()(const StatusCall&) const { return "status?"; }
@@ -165,7 +171,16 @@ struct Answer {
     return text;
   }
   std::string operator()(const FeedResult& result) const {
-    return "feeds to " + number(result.high_water.value);
+    std::vector<TxnId> ids;
+    for (const Bytes& payload : result.entries) {
+      log::for_each_transaction(payload.span(), TxnId(),
+                                [&ids](const log::Transaction& one) { ids.push_back(one.id); });
+    }
+    for (const CommittedRecord& match : result.matches) ids.push_back(match.id);
+    return "feeds " + (result.matches.size() > 1 ? number(ids.size()) + " of " : "") +
+           (ids.empty() ? "nothing" : span_of(ids.front().value, ids.back().value)) +
+           (result.next ? ", next " + number(result.next->value) : "") + ", high water " +
+           number(result.high_water.value);
   }
   std::string operator()(const HighWaterResult& result) const {
     return "high water " + number(result.high_water.value);
@@ -270,7 +285,30 @@ void describe_cluster(const cluster::ClusterState& state, std::size_t lines_max,
   }
 }
 
-void describe_group(const Group& group, io::Instant now, std::size_t lines_max, std::string& out) {
+void describe_history(const Group& group, const segments::Archive& archive, std::string& out) {
+  const segments::Position end = archive.end(group.id()).value_or(segments::Position{});
+  if (const segments::Summary* oldest = archive.segment(group.id(), 0)) {
+    out += "  history " + span_of(oldest->begin.entry.index.value + 1, end.entry.index.value) +
+           ", transactions from " + number(oldest->begin.next_id.value) + " to before " +
+           number(end.next_id.value) + "\n";
+  }
+  if (const Index base = group.core().base().index; end.entry.index < base)
+    out += "  lacks " + span_of(end.entry.index.value + 1, base.value) + " before its log\n";
+  for (const segments::Damage& damage : archive.damages(group.id())) {
+    out += "  " + text_of(damage.file) + ": " + name_of(damage.problem);
+    out += damage.last == Index() ? "\n" : ", " + span_of(damage.first.value, damage.last.value) + "\n";
+  }
+  for (const segments::Summary& snapshot : archive.files(group.id(), segments::FileKind::snapshot))
+    out += "  snapshot at " + number(snapshot.end.entry.index.value) + "\n";
+  if (const auto& catch_up = group.catching_up()) {
+    const auto question = catch_up->question();
+    out += "  catches up: " + (question ? Body{}(*question) : "waits for its disk") + "\n";
+  }
+  if (group.mends()) out += "  mends a segment\n";
+}
+
+void describe_group(const Group& group, const segments::Archive& archive, io::Instant now,
+                    std::size_t lines_max, std::string& out) {
   const raft::Core& core = group.core();
   out += "group " + number(group.id().value) + ": " + name_of(core.role()) + ", term " +
          number(core.term().value) + ", vote " +
@@ -283,6 +321,7 @@ void describe_group(const Group& group, io::Instant now, std::size_t lines_max, 
          in_time(group.timer(raft::Timer::heartbeat), now) + ", quorum " +
          in_time(group.timer(raft::Timer::quorum), now) + "\n";
   describe_log(core, lines_max, out);
+  describe_history(group, archive, out);
   describe_progress(core, out);
   out += "  waiting: " + number(group.queued()) + " calls in the queue, " + number(group.held()) +
          " messages for durability\n";
@@ -321,7 +360,8 @@ std::string describe(const Node& node, io::Instant now, std::size_t lines_max) {
                       : "recovering") +
       ", disk " + status.disk + ", journal durable up to " + number(status.durable.value) + "\n";
   for (const GroupStatus& each : status.groups) {
-    if (const Group* group = node.group(each.group)) describe_group(*group, now, lines_max, out);
+    if (const Group* group = node.group(each.group))
+      describe_group(*group, *node.archive(), now, lines_max, out);
   }
   return out;
 }

@@ -18,7 +18,7 @@ namespace reel::node {
 
 [[nodiscard]] const char* name_of(EntryKind kind);
 
-// Everything that can be read of a node, a fact a line: roles, logs, votes, timers, queues, sessions, locks, journal. `now`
+// Everything that can be read of a node, a fact a line: roles, logs, history, votes, timers, queues, sessions, locks, journal. `now`
 // is its own clock. At most `lines_max` entries of each log and keys of each lock table, the newest ones.
 [[nodiscard]] std::string describe(const Node& node, io::Instant now, std::size_t lines_max = 8);
 

@@ -45,6 +45,10 @@ TEST(Describe, SaysWhatMattersOfACall) {
   append.count = 3;
   EXPECT_EQ(describe(ClientCall(append)), "append #5..7");
   EXPECT_EQ(describe(ClientCall(ResolveCall{GroupId(2), {}, {}, Sequence(4), true})), "g2 resolve #4");
+  EXPECT_EQ(describe(ClientCall(FeedCall{GroupId(1), TxnId(7), 1, {}, 99, {3, 1, {}}})),
+            "feed from 7 since time 99, header & 3 = 1");
+  EXPECT_EQ(describe(ClientReply(FeedResult{TxnId(20), {}, {}, TxnId(12)})),
+            "feeds nothing, next 12, high water 20");
   AppendResult result;
   result.runs.push_back({Sequence(5), 2, TxnId(10), 0});
   result.refusals.push_back({Sequence(7), RefusalCode::conflict, 0, TxnId(3)});

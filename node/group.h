@@ -217,6 +217,8 @@ class Group {
   // The entry that no node can bring, as far as this one has found out when it was elected: nobody leads because of it.
   std::optional<Index> lost() const;
   bool compacts() const { return compactor_ && !compactor_->idle(); }
+  const std::optional<CatchUp>& catching_up() const { return catch_up_; }
+  bool mends() const { return mender_.has_value(); }
   GroupStatus status() const;
   // Who may join the queue of appends, and how many stand in it.
   const Admission& admission() const { return admission_; }

@@ -108,6 +108,14 @@ void Faults::begin(std::size_t index) {
   if (strikes(program.kind)) plan_strike(index);
 }
 
+std::vector<FaultProgram> Faults::active() const {
+  std::vector<FaultProgram> active;
+  for (std::size_t i = 0; i < programs_.size(); ++i) {
+    if (states_[i].active) active.push_back(programs_[i]);
+  }
+  return active;
+}
+
 void Faults::end(std::size_t index) {
   if (!states_[index].active) return;
   const FaultProgram& program = programs_[index];

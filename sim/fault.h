@@ -141,6 +141,8 @@ class Faults {
   void widen(std::span<const io::NodeId> core);
 
   bool healed() const { return healed_; }
+  // The programs that have begun and not ended, with the times and targets that their moments gave them.
+  [[nodiscard]] std::vector<FaultProgram> active() const;
   // Its disk is another machine's, for now.
   bool swapped(io::NodeId node) const;
   const FaultPlan& plan() const { return plan_; }

@@ -623,12 +623,9 @@ void World::tell(EventKind kind, io::NodeId machine, std::uint64_t digest) {
   for (Observer* const observer : observers_) observer->on_event(record);
 }
 
-std::uint64_t fault_digest(FaultKind kind, std::uint64_t detail) {
-  return io::Hasher().add(static_cast<std::uint64_t>(kind)).add(detail).value();
-}
-
 void World::record_fault(FaultKind kind, io::NodeId machine, std::uint64_t detail) {
-  record(EventKind::fault, machine, fault_digest(kind, detail));
+  last_fault_ = {kind, detail};
+  record(EventKind::fault, machine, io::Hasher().add(static_cast<std::uint64_t>(kind)).add(detail).value());
 }
 
 void World::remove_observer(Observer* observer) { std::erase(observers_, observer); }

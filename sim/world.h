@@ -83,8 +83,11 @@ struct CrashOrder {
   std::uint32_t loops = 0;
 };
 
-// What the chain and the observers learn when a program starts, strikes or ends.
-[[nodiscard]] std::uint64_t fault_digest(FaultKind kind, std::uint64_t detail);
+// A program starts, strikes or ends.
+struct FaultRecord {
+  FaultKind kind{};
+  std::uint64_t detail = 0;  // its id; of damage to a sector, the page
+};
 
 // Why a run is over. A signature names the failure without numbers that differ between runs, so that a
 // shrinker can tell two bugs apart.
@@ -212,6 +215,8 @@ class World {
   void fire(FaultKind kind, io::NodeId machine) { counters_.fire(kind, index_of(machine)); }
   // For fault programs: the chain and the observers learn that a program started, struck or ended.
   void record_fault(FaultKind kind, io::NodeId machine, std::uint64_t detail);
+  // The last of those: an event's record has only its digest.
+  const FaultRecord& last_fault() const { return last_fault_; }
 
  private:
   friend class Network;
@@ -289,6 +294,7 @@ class World {
   std::vector<std::function<void()>> controls_;
   std::vector<std::uint32_t> free_controls_;
   std::vector<Observer*> observers_;
+  FaultRecord last_fault_;
   io::Instant now_;
   io::Hasher chain_;
   std::uint64_t events_ = 0;

@@ -181,6 +181,8 @@ Exit ReplayCommand::show_futures(const sim::Trace& trace) const {
   if (!past) refuse(paths.front() + ": " + past.error());
   const Futures found =
       fork_at(*past, moment_of(at), futures == 0 ? kFuturesOfAPoint : futures, processes_of(jobs));
+  if (!ends_its_process(trace) && found.events >= trace.events)
+    refuse(fmt::format("the run is over by then, and has no other future: give --at below {}", trace.events));
   std::map<std::string, std::uint32_t> signatures;
   for (const std::string& signature : found.signatures) ++signatures[signature];
   if (json) {
@@ -367,9 +369,11 @@ Exit dump(const std::string& path, std::uint64_t limit) {
   }
   for (const std::string& mark : trace.marks) fmt::print("must reach {}\n", mark);
   std::uint64_t shown = 0;
+  std::uint64_t event = sim::events_before(trace, trace.skipped);
   for (const sim::TraceRecord& record : trace.records) {
     if (limit != 0 && shown++ >= limit) break;
-    fmt::print("{}\n", sim::describe(record));
+    fmt::print("{:>7}  {}\n", sim::is_counted(record.kind) ? std::to_string(++event) : "",
+               sim::describe(record));
   }
   if (trace.failure) fmt::print("failed: {}: {}\n", trace.failure->oracle, trace.failure->text);
   return Exit::ok;

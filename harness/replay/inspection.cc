@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 
+#include "harness/replay/words.h"
 #include "harness/simulation/byte_streams.h"
 #include "io/ports/hex.h"
 #include "node/describe.h"
@@ -12,33 +12,6 @@ namespace reel::harness {
 namespace {
 
 constexpr std::size_t kUnderWayMax = 24;
-
-std::string seconds_of(io::Instant time) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.9f s", static_cast<double>(time.ns) / 1e9);
-  return text;
-}
-
-std::string name_of(NodeId machine) {
-  return (machine.value < kFirstClient ? "node " : "client ") + std::to_string(machine.value);
-}
-
-template <class Messages>
-std::string describe_messages(const Messages& messages) {
-  std::string text;
-  for (const PeerMessage& message : messages) {
-    const std::string one = node::describe(message);
-    text += (text.empty() ? "" : "; ") + (one.empty() ? "heartbeat" : one);
-  }
-  return text;
-}
-
-std::string describe(const io::Parcel& parcel) {
-  if (parcel.is<ClientCall>()) return node::describe(parcel.get<ClientCall>());
-  if (parcel.is<ClientReply>()) return node::describe(parcel.get<ClientReply>());
-  if (!parcel.is<PeerBatch>()) return "";
-  return describe_messages(parcel.get<PeerBatch>().messages);
-}
 
 // The number in front of `unit`, in nanoseconds; up to nine digits behind the point.
 std::optional<std::int64_t> read_time(std::string_view number, std::int64_t unit_ns) {
@@ -87,6 +60,7 @@ bool is_reached(const Moment& moment, const sim::World& world) {
 }
 
 std::optional<NodeId> machine_by_name(std::string_view name) {
+  const bool says_node = name.starts_with("node"), says_client = name.starts_with("client");
   for (const std::string_view word : {"node", "client"}) {
     if (!name.starts_with(word)) continue;
     name.remove_prefix(word.size());
@@ -96,6 +70,7 @@ std::optional<NodeId> machine_by_name(std::string_view name) {
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number);
   if (error != std::errc() || end != name.data() + name.size()) return std::nullopt;
+  if (number < kFirstClient ? says_client : says_node) return std::nullopt;
   return NodeId(number);
 }
 
@@ -137,7 +112,7 @@ std::string unheard_by(const Traffic& traffic, NodeId machine) {
     if (link.second != machine || messages.empty()) continue;
     out += "in RPC from " + name_of(link.first) +
            ", or lost: " + (messages.size() == Traffic::kUnheardMax ? "...; " : "") +
-           describe_messages(messages) + "\n";
+           describe(std::vector(messages.begin(), messages.end())) + "\n";
   }
   return out;
 }
@@ -169,6 +144,16 @@ std::string links_of(Simulation& simulation, NodeId machine) {
   return out;
 }
 
+// Programs that name it, or nobody.
+std::string faults_of(const Simulation& simulation, NodeId machine) {
+  std::string out;
+  for (const sim::FaultProgram& program : simulation.faults().active()) {
+    const bool named = program.targets.empty() || std::ranges::count(program.targets, machine) > 0;
+    if (named) out += describe(program, simulation) + "\n";
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string inspect(Simulation& simulation, NodeId machine) {
@@ -192,6 +177,7 @@ std::string inspect(Simulation& simulation, NodeId machine) {
     out += "  " + file.name + " " + std::to_string(file.size) + " bytes\n";
   out += calls_of(simulation.traffic(), machine);
   out += unheard_by(simulation.traffic(), machine);
+  out += faults_of(simulation, machine);
   out += links_of(simulation, machine);
   const std::vector<sim::World::UnderWay> coming = world.under_way(machine);
   out += "under way to it: " + std::to_string(coming.size()) + "\n";
@@ -224,10 +210,28 @@ Narrator::~Narrator() {
 }
 
 void Narrator::on_event(const sim::EventRecord& record) {
+  if (!healed_ && !simulation_.core().empty()) {
+    healed_ = true;
+    coming_ += "\n  after " + seconds_of(simulation_.storm_end()) + "  " + describe_healing(simulation_);
+  }
+  if (!sim::is_counted(record.kind)) {
+    if (record.kind != sim::EventKind::fault) return;
+    coming_ += "\n  after " + seconds_of(record.time) + "  " + name_of(record.machine) + ": " +
+               describe_fault(record, simulation_);
+    return;
+  }
+  // One strike may be several events at once, of which only the last is told.
+  if (record.time != record_.time) faults_.clear();
+  faults_ += std::exchange(coming_, {});
   record_ = record;
   number_ = simulation_.world().events();
   text_ = std::move(step_);
   step_.clear();
+  const Traffic::Exchange& exchange = simulation_.traffic().last_exchange();
+  if (std::exchange(exchanges_, exchange.number) != exchange.number) {
+    text_ = "from " + name_of(exchange.call.to) + ", to \"" + describe(exchange.call.body) +
+            "\": " + (exchange.reply ? describe(*exchange.reply) : "no answer");
+  }
   if (text_.empty() && record.kind == sim::EventKind::message && simulation_.shape().rpc)
     text_ = "with a piece of an RPC stream";
 }
@@ -242,9 +246,9 @@ void Narrator::on_step(const node::Node&, const io::Now&, const node::Event& eve
 }
 
 std::string Narrator::last() const {
-  const std::string who = record_.machine.value == 0 ? "the world" : name_of(record_.machine);
-  return "event " + std::to_string(number_) + "  " + seconds_of(record_.time) + "  " + who + ": " +
-         std::string(sim::name_of(record_.kind)) + (text_.empty() ? "" : " " + text_);
+  return "event " + std::to_string(number_) + "  " + seconds_of(record_.time) + "  " +
+         name_of(record_.machine) + ": " + std::string(sim::name_of(record_.kind)) +
+         (text_.empty() ? "" : " " + text_) + faults_;
 }
 
 }  // namespace reel::harness

@@ -26,8 +26,8 @@ struct Moment {
 // And nullopt if this run has none such.
 [[nodiscard]] std::optional<NodeId> machine_by_name(const Simulation& simulation, std::string_view name);
 
-// A machine, readable: whether it runs; of a replica everything that its node tells (node/describe.h); its disk; its links that
-// are cut or clogged; calls from it or to it for which clients wait; what is under way to it, and when it wakes.
+// A machine, readable: whether it runs; of a replica everything that its node tells (node/describe.h); its disk; faults at work; its
+// links that are cut or clogged; calls from it or to it for which clients wait; what is under way to it, and when it wakes.
 [[nodiscard]] std::string inspect(Simulation& simulation, NodeId machine);
 
 // Says of each event in a few words what it was. Outlived by the simulation.
@@ -38,7 +38,8 @@ class Narrator final : private sim::Observer, private node::StepObserver {
   Narrator(const Narrator&) = delete;
   Narrator& operator=(const Narrator&) = delete;
 
-  // One line about the last event: its number, time, machine, kind, and what was received or asked.
+  // One line about the last event: its number, time, machine, kind, and what was received or asked. Then an indented one for
+  // each fault that has begun, struck or ended since the last earlier event.
   [[nodiscard]] std::string last() const;
 
  private:
@@ -51,6 +52,10 @@ class Narrator final : private sim::Observer, private node::StepObserver {
   std::uint64_t number_ = 0;
   std::string step_;  // of the event that is under way
   std::string text_;
+  std::string faults_;  // before the last event
+  std::string coming_;  // and behind it
+  std::uint64_t exchanges_ = 0;
+  bool healed_ = false;
 };
 
 }  // namespace reel::harness

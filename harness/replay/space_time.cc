@@ -6,14 +6,14 @@
 #include <span>
 #include <utility>
 
-#include "harness/simulation/moments.h"
+#include "harness/replay/words.h"
 #include "node/describe.h"
 
 namespace reel::harness {
 namespace {
 
 constexpr std::size_t kTimeColumns = 12;
-constexpr std::size_t kColumnMin = 9;
+constexpr std::size_t kColumnMin = 11;  // "client 101 "; if there is no room for that, all clients share one
 // Rows kept in memory; beyond, half of them go, those of little weight first.
 constexpr std::size_t kRowsMax = 20'000;
 // The last rows are shown whatever they say.
@@ -96,10 +96,23 @@ void SpaceTime::add(NodeId machine, std::string text, Weight weight, std::option
   if (kept.size() > before - half / 2)
     kept.erase(kept.begin(), kept.end() - static_cast<std::ptrdiff_t>(half));
   rows_ = std::move(kept);
-  dropped_ += before - rows_.size();
+}
+
+// It is no event, and is noticed with the next one, which may have rows by then.
+void SpaceTime::add_healing() {
+  const Row row{simulation_.storm_end(), columns_.size(), {}, describe_healing(simulation_), Weight::turn};
+  rows_.insert(std::ranges::upper_bound(rows_, row.time, {}, &Row::time), row);
 }
 
 void SpaceTime::on_event(const sim::EventRecord& record) {
+  if (!healed_ && !simulation_.core().empty()) {
+    healed_ = true;
+    add_healing();
+  }
+  if (sim::is_counted(record.kind)) {
+    const std::uint64_t exchanges = simulation_.traffic().last_exchange().number;
+    ends_with_exchange_ = std::exchange(exchanges_, exchanges) != exchanges;
+  }
   switch (record.kind) {
     case sim::EventKind::boot: return add(record.machine, "boots", Weight::turn);
     case sim::EventKind::crash: return add(record.machine, "CRASHES", Weight::turn);
@@ -107,15 +120,8 @@ void SpaceTime::on_event(const sim::EventRecord& record) {
     case sim::EventKind::resume: return add(record.machine, "goes on", Weight::turn);
     case sim::EventKind::call_failed: return add(record.machine, "call failed", Weight::answer);
     case sim::EventKind::peer_down: return add(record.machine, "connection lost", Weight::answer);
-    case sim::EventKind::fault: break;
+    case sim::EventKind::fault: return add(record.machine, describe_fault(record, simulation_), Weight::turn);
     default: return;
-  }
-  // What the chain was told of a program is enough to know it again.
-  for (const sim::FaultProgram& program : simulation_.plan().programs) {
-    if (sim::fault_digest(program.kind, program.id) != record.digest) continue;
-    add(record.machine, "FAULT " + std::string(name_of(program.kind)) + " #" + std::to_string(program.id),
-        Weight::turn);
-    return;
   }
 }
 
@@ -207,12 +213,10 @@ std::vector<std::size_t> SpaceTime::chosen(std::size_t count) const {
   return order;
 }
 
-void SpaceTime::draw(const Row& row, std::size_t width, std::size_t columns_max, std::string& out) const {
+void SpaceTime::draw(const Row& row, std::size_t drawn, std::size_t columns_max, std::string& out) const {
   std::string line = time_column(row.time) + "  ";
   line.resize(columns_max, ' ');
-  // Machines beyond the last column that fits are not drawn: the line would break.
-  const std::size_t drawn = std::min(columns_.size(), (columns_max - kTimeColumns) / width);
-  if (row.column < columns_.size() && row.column >= drawn) return;
+  const std::size_t width = (columns_max - kTimeColumns) / drawn;
   const auto start_of = [width](std::size_t column) { return kTimeColumns + column * width; };
   std::string text = row.text;
   if (row.times > 1) text += " (x" + std::to_string(row.times) + ")";
@@ -222,7 +226,9 @@ void SpaceTime::draw(const Row& row, std::size_t width, std::size_t columns_max,
     line.replace(start_of(0), std::min(text.size(), columns_max - start_of(0)),
                  text.substr(0, columns_max - start_of(0)));
   } else {
-    const std::size_t start = start_of(row.column);
+    const bool shares = drawn < columns_.size() && row.column + 1 >= drawn;
+    if (shares) text = std::to_string(columns_[row.column].value) + " " + text;
+    const std::size_t start = start_of(std::min(row.column, drawn - 1));
     for (std::size_t column = 0; column < drawn; ++column) line[start_of(column)] = '|';
     if (row.from && *row.from < row.column) {
       const std::size_t from = start_of(*row.from);
@@ -244,55 +250,55 @@ void SpaceTime::draw(const Row& row, std::size_t width, std::size_t columns_max,
   out += line + "\n";
 }
 
-namespace {
-
-std::string span_text(std::int64_t ns) {
-  char text[32];
-  std::snprintf(text, sizeof text, ns < 1'000'000'000 ? "%.4g ms" : "%.4g s",
-                static_cast<double>(ns) / (ns < 1'000'000'000 ? 1e6 : 1e9));
-  return text;
+// Knobs, if they are as few as a shrunk run has, and fault programs.
+std::vector<std::string> SpaceTime::causes() const {
+  std::vector<std::string> lines;
+  if (const auto& knobs = simulation_.shape().knobs; knobs.size() <= kPlanLinesMax) {
+    for (const auto& [name, value] : knobs) lines.push_back("knob " + name + " = " + std::to_string(value));
+  }
+  const std::vector<sim::FaultProgram>& programs = simulation_.plan().programs;
+  for (const sim::FaultProgram& program : std::span(programs).first(std::min(programs.size(), kPlanLinesMax)))
+    lines.push_back(describe(program, simulation_));
+  if (programs.size() > kPlanLinesMax) lines.emplace_back("fault ... and others");
+  return lines;
 }
 
-// "fault net.drop #3 from 1.2 s to 7.4 s, 50 permille, of node 2"; sim/fault.h says what its numbers mean.
-std::string line_of(const sim::FaultProgram& program) {
-  std::string text = "fault " + std::string(sim::name_of(program.kind)) + " #" + std::to_string(program.id) +
-                     " from " + span_text(program.start.ns) + " to " + span_text(program.end.ns);
-  if (program.permille != 0) text += ", " + std::to_string(program.permille) + " permille";
-  if (program.count != 0) text += ", count " + std::to_string(program.count);
-  if (program.mean.ns != 0) text += ", mean " + span_text(program.mean.ns);
-  if (program.length.ns != 0) text += ", length " + span_text(program.length.ns);
-  if (program.backward) text += ", backward";
-  if (program.moment != 0 && program.moment <= kMoments)
-    text += ", begins at " + std::string(name_of(static_cast<Awaited>(program.moment)));
-  for (std::size_t i = 0; i < program.targets.size(); ++i)
-    text += (i == 0 ? ", of " : " ") + std::to_string(program.targets[i].value);
-  return text;
+std::string SpaceTime::head(std::size_t drawn, std::size_t columns_max) const {
+  const std::size_t width = (columns_max - kTimeColumns) / drawn;
+  std::string line = "   seconds  ";
+  for (std::size_t column = 0; column < drawn; ++column) {
+    std::string name = name_of(columns_[column]);
+    if (name.size() >= width) name = std::to_string(columns_[column].value);
+    line.resize(kTimeColumns + column * width, ' ');
+    line += drawn < columns_.size() && column + 1 == drawn ? "clients" : name;
+  }
+  return line;
 }
 
-}  // namespace
+// And the call whose answer brought it to light, if it was one.
+std::vector<std::string> SpaceTime::failure() const {
+  const auto& found = simulation_.world().failure();
+  if (!found) return {};
+  const std::string indent(kTimeColumns, ' ');
+  std::vector<std::string> lines{time_column(found->time) + "  FAILS: " + found->oracle,
+                                 indent + found->text};
+  const Traffic::Exchange& last = simulation_.traffic().last_exchange();
+  if (ends_with_exchange_ && last.reply && found->oracle != "liveness") {
+    lines.push_back(indent + name_of(last.client) + " had asked: " + describe(last.call.body));
+    lines.push_back(indent + name_of(last.call.to) + " has just answered: " + describe(*last.reply));
+  }
+  return lines;
+}
 
 std::string SpaceTime::text(const SpaceTimeSize& size) const {
+  const bool all_fit = columns_.size() * kColumnMin <= size.columns_max - kTimeColumns;
+  const std::size_t drawn = std::min(columns_.size(), all_fit ? SIZE_MAX : simulation_.replicas().size() + 1);
+  std::vector<std::string> above = causes();
+  above.push_back(head(drawn, size.columns_max));
+  const std::vector<std::string> below = failure();
+  const std::size_t lines = above.size() + below.size();
   std::string out;
-  std::size_t lines = 3;  // the head, and two for the failure
-  const std::vector<sim::FaultProgram>& programs = simulation_.plan().programs;
-  for (const sim::FaultProgram& program :
-       std::span(programs).first(std::min(programs.size(), kPlanLinesMax))) {
-    out += first_words(line_of(program), size.columns_max) + "\n";
-    ++lines;
-  }
-  if (programs.size() > kPlanLinesMax) {
-    out += "fault ... and others\n";
-    ++lines;
-  }
-  const std::size_t width =
-      std::max(kColumnMin, (size.columns_max - kTimeColumns) / std::max<std::size_t>(1, columns_.size()));
-  std::string head = "   seconds  ";
-  for (const NodeId machine : columns_) {
-    std::string name = (machine.value < kFirstClient ? "node " : "client ") + std::to_string(machine.value);
-    name.resize(std::max(width, name.size() + 1), ' ');
-    head += name;
-  }
-  out += first_words(head, size.columns_max) + "\n";
+  for (const std::string& line : above) out += first_words(line, size.columns_max) + "\n";
   const std::size_t room = size.lines_max > lines + 2 ? size.lines_max - lines : 2;
   std::size_t expected = 0;
   std::vector<std::size_t> rows = chosen(room);
@@ -307,12 +313,9 @@ std::string SpaceTime::text(const SpaceTimeSize& size) const {
   for (const std::size_t i : rows) {
     if (i != expected) out += "       ...\n";
     expected = i + 1;
-    draw(rows_[i], width, size.columns_max, out);
+    draw(rows_[i], drawn, size.columns_max, out);
   }
-  if (const auto& failure = simulation_.world().failure()) {
-    out += first_words(time_column(failure->time) + "  FAILS: " + failure->oracle, size.columns_max) + "\n";
-    out += first_words("            " + failure->text, size.columns_max) + "\n";
-  }
+  for (const std::string& line : below) out += first_words(line, size.columns_max) + "\n";
   return out;
 }
 

@@ -39,7 +39,6 @@ class SpaceTime final : private sim::Observer, private node::StepObserver {
     Weight weight = Weight::traffic;
     std::uint32_t times = 1;
   };
-  class Canvas;
 
   void on_event(const sim::EventRecord& record) override;
   void on_step(const node::Node& node, const io::Now& now, const node::Event& event,
@@ -47,16 +46,23 @@ class SpaceTime final : private sim::Observer, private node::StepObserver {
   void on_received(NodeId self, const node::ReceivedParcel& received);
   void on_note(NodeId self, const node::Note& note);
   void add(NodeId machine, std::string text, Weight weight, std::optional<NodeId> from = std::nullopt);
+  void add_healing();
   std::size_t column_of(NodeId machine) const;
   std::vector<std::size_t> chosen(std::size_t count) const;
-  void draw(const Row& row, std::size_t width, std::size_t columns_max, std::string& out) const;
+  std::vector<std::string> causes() const;
+  std::vector<std::string> failure() const;
+  // `drawn`: so many columns; if there are more machines, the last one is for all the rest.
+  std::string head(std::size_t drawn, std::size_t columns_max) const;
+  void draw(const Row& row, std::size_t drawn, std::size_t columns_max, std::string& out) const;
 
   Simulation& simulation_;
   std::vector<NodeId> columns_;
   std::vector<Row> rows_;
   std::map<std::tuple<NodeId, GroupId, Term>, std::string>
-      held_;                 // what a follower has last said that it holds
-  std::size_t dropped_ = 0;  // rows of little weight, long before the end
+      held_;  // what a follower has last said that it holds
+  std::uint64_t exchanges_ = 0;
+  bool ends_with_exchange_ = false;  // the last event was one
+  bool healed_ = false;
 };
 
 // The run of this trial, in this process; so many entries of the world's queue of it.

@@ -40,8 +40,9 @@ TEST(SpaceTime, ShowsElectionsMessagesAndTheFailure) {
   options.nodes = 3;
   options.cuts.requests = 3;
   const std::string text = draw_space_time({options, {}, tampering.between()}, {});
-  for (const char* words : {"node 1", "node 3", "client 101", "boots", "LEADS t1", "vote? t1", "vote yes t1",
-                            "append ", "commits ", "> append #1", "FAILS: durability"}) {
+  for (const char* words :
+       {"node 1", "node 3", "client 101", "boots", "LEADS t1", "vote? t1", "vote yes t1", "append ",
+        "commits ", "> append #1", "FAILS: durability", "had asked: append #1", "has just answered: #1"}) {
     EXPECT_NE(text.find(words), std::string::npos) << words << "\n" << text;
   }
 }
@@ -59,6 +60,23 @@ TEST(SpaceTime, ShowsWhatAStuckRunRepeats) {
   EXPECT_NE(text.find("> report"), std::string::npos) << text;
   EXPECT_NE(text.find("the reader group is behind"), std::string::npos) << text;
   EXPECT_EQ(text.find("holds"), std::string::npos) << text;
+}
+
+// Of many clients the last ones could have no column, and so no rows; damage to a sector names no program; healing is no event.
+TEST(SpaceTime, LosesNoMachineAndNoFault) {
+  SimulationOptions options = harsh(1);
+  options.nodes = 3;
+  options.faults = std::vector{sim::FaultKind::disk_rot};
+  options.cuts.requests = 20;
+  Simulation simulation(options);
+  const SpaceTime diagram(simulation);
+  (void)simulation.run();
+  const std::string text = diagram.text({100'000, 80});
+  ASSERT_TRUE(text.contains("clients\n"));
+  for (const NodeId client : simulation.clients())
+    EXPECT_TRUE(text.contains(std::to_string(client.value) + " boots")) << client.value;
+  for (const char* words : {"FAULT disk.rot #", "FAULT disk.rot  ", "ALL FAULTS END for nodes "})
+    EXPECT_TRUE(text.contains(words)) << words;
 }
 
 // Watching could change the run that is watched.

@@ -173,7 +173,7 @@ class Stepper {
       std::printf("%s\n", narrator_->last().c_str());
     }
     const auto& failure = simulation_->world().failure();
-    if (ended_)
+    if (ended_ || failure)
       std::printf("%s\n", failure ? ("the run fails: " + failure->text).c_str() : "the run is over");
     std::fflush(stdout);
   }

@@ -109,6 +109,30 @@ TEST(PlayUntil, ComesAsFarAsARunThatEndsItsProcess) {
   EXPECT_EQ(events, end.events);
 }
 
+// A fault is no event: whoever steps over it, or is told the culprit, would see only the bystander that comes next.
+TEST(Narrator, TellsOfFaultsAndOfWhatClientsHear) {
+  SimulationOptions options = harsh_appends(1);
+  options.nodes = 3;
+  options.faults = std::vector{sim::FaultKind::disk_stall};
+  options.workload = Workload::mixed;
+  options.cuts.storm = io::seconds(3);
+  Simulation simulation(options);
+  const Narrator narrator(simulation);
+  std::map<std::uint64_t, std::string> events;
+  std::string told;
+  simulation.between_events([&] {
+    const std::uint64_t event = simulation.world().events();
+    events.emplace(event, narrator.last());
+    if (event % 500 == 0) told += inspect(simulation, NodeId(1));
+    return true;
+  });
+  (void)simulation.run();
+  for (const auto& [event, text] : events) told += text;
+  for (const char* words : {": FAULT disk.stall", "ALL FAULTS END", ", to \"append #1", "\": feeds 0",
+                            "\nfault disk.stall #", "  history 1..", "  snapshot at "})
+    EXPECT_TRUE(told.contains(words)) << words;
+}
+
 // Over RPC all that is under way would be "message", and nothing more.
 TEST(Inspect, TellsOfTheStreamsOfRpc) {
   SimulationOptions options = harsh_appends(1);
@@ -155,6 +179,7 @@ TEST(Inspect, KnowsTheMachinesOfTheRun) {
   EXPECT_EQ(machine_by_name(simulation, "client101"), NodeId(101));
   EXPECT_EQ(machine_by_name(simulation, "101"), NodeId(101));
   EXPECT_EQ(machine_by_name(simulation, "node99"), std::nullopt);
+  EXPECT_EQ(machine_by_name(simulation, "client1"), std::nullopt);
   EXPECT_EQ(machine_by_name(simulation, "leader"), std::nullopt);
   EXPECT_NE(inspect(simulation, NodeId(1)).find("down"), std::string::npos);
 }

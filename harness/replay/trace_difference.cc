@@ -1,9 +1,12 @@
 #include "harness/replay/trace_difference.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 
+#include "harness/replay/inspection.h"
 #include "harness/replay/recording.h"
+#include "harness/replay/words.h"
 
 namespace reel::harness {
 namespace {
@@ -65,33 +68,55 @@ const sim::TraceRecord* record_at(const sim::Trace& trace, std::uint64_t index) 
   return &trace.records[index - trace.skipped];
 }
 
-// Every draw up to the event with this number, as far as the run goes.
-std::vector<sim::Override> draws_until(const sim::Trace& trace, std::uint64_t index) {
+// Up to a record, as far as the run goes.
+struct Beginning {
+  std::vector<sim::Override> draws;
+  Shape shape;
+  std::string event;  // that record in words, if this build plays it as it was recorded
+};
+
+Beginning replay_until(const sim::Trace& trace, std::uint64_t index) {
   const auto options = options_of(trace);
   if (!options) return {};
   sim::DecisionLog log;
   Simulation simulation(*options, trace.overrides, {}, &log);
-  class Counter final : public sim::Observer {
+  const Narrator narrator(simulation);
+  class Hook final : public sim::Observer {
    public:
-    void on_event(const sim::EventRecord&) override { ++seen; }
-    std::uint64_t seen = 0;
-  } counter;
-  simulation.world().add_observer(&counter);
-  simulation.between_events([&] { return counter.seen <= index; });
+    void on_event(const sim::EventRecord& record) override { hears(record); }
+    std::function<void(const sim::EventRecord&)> hears;
+  } hook;
+  std::uint64_t seen = 0;
+  std::string event;
+  hook.hears = [&](const sim::EventRecord& record) {
+    const sim::TraceRecord* const kept = seen++ == index ? record_at(trace, index) : nullptr;
+    if (kept == nullptr || !agree(*kept, sim::abridge(record))) return;
+    if (sim::is_counted(record.kind)) event = narrator.last();
+    if (record.kind == sim::EventKind::fault) event = describe_fault(record, simulation);
+  };
+  simulation.world().add_observer(&hook);
+  simulation.between_events([&] { return seen <= index; });
   (void)simulation.run();
-  simulation.world().remove_observer(&counter);
-  return log.draws();
+  simulation.world().remove_observer(&hook);
+  return {log.draws(), simulation.shape(), event.substr(0, event.find('\n'))};
 }
 
-std::string first_choice(const sim::Trace& left, const sim::Trace& right, std::uint64_t index) {
-  const std::vector<sim::Override> a = draws_until(left, index);
-  const std::vector<sim::Override> b = draws_until(right, index);
+std::string first_choice(const Beginning& left, const Beginning& right, bool same_options) {
+  const std::vector<sim::Override>& a = left.draws;
+  const std::vector<sim::Override>& b = right.draws;
   if (a.empty() || b.empty()) return "this build does not know the options of one of them";
   const auto [x, y] = std::mismatch(a.begin(), a.end(), b.begin(), b.end());
   if (x == a.end() || y == b.end()) {
     return std::string("every choice is the same up to there: ") +
-           (left.options == right.options ? "one was made by another program"
-                                          : "their options make the difference");
+           (same_options ? "one was made by another program" : "their options make the difference");
+  }
+  if (const std::string knob = std::max(knob_of(x->key, left.shape), knob_of(y->key, right.shape));
+      !knob.empty()) {
+    const auto in = [&knob](const Shape& shape) {
+      return shape.knobs.contains(knob) ? std::to_string(shape.knobs.at(knob)) : "its default";
+    };
+    return "the knob " + knob + " is " + in(left.shape) + " in the first and " + in(right.shape) +
+           " in the second";
   }
   if (x->key == y->key) {
     return "the choice " + text_of(x->key) + " is " + std::to_string(x->value) + " in the first and " +
@@ -133,7 +158,12 @@ TraceDifference difference_of(const sim::Trace& left, const sim::Trace& right) {
     };
     difference.verdict = "the first " + verdict(left) + ", the second " + verdict(right);
   }
-  if (difference.index) difference.why = first_choice(left, right, *difference.index);
+  if (!difference.index) return difference;
+  const Beginning first = replay_until(left, *difference.index),
+                  second = replay_until(right, *difference.index);
+  difference.left_event = first.event;
+  difference.right_event = second.event;
+  difference.why = first_choice(first, second, left.options == right.options);
   return difference;
 }
 
@@ -142,18 +172,20 @@ std::string describe(const TraceDifference& difference) {
   std::string text;
   for (const std::string& line : difference.made_from) text += line + "\n";
   if (difference.index) {
-    const auto record = [](const std::optional<sim::TraceRecord>& one) {
-      return one ? sim::describe(*one) : std::string("the run is over");
+    const auto record = [](const std::optional<sim::TraceRecord>& one, const std::string& event) {
+      return (one ? sim::describe(*one) : "the run is over") + (event.empty() ? "" : "\n          " + event);
     };
     text += "event " + std::to_string(difference.event) + " is the first that differs" +
             (difference.may_be_earlier ? ", of those that both kept" : "") + "\n";
-    text += "  first:  " + record(difference.left) + "\n  second: " + record(difference.right) + "\n";
+    text += "  first:  " + record(difference.left, difference.left_event) +
+            "\n  second: " + record(difference.right, difference.right_event) + "\n";
     if (difference.doubted < difference.event) {
       text += "  effects may differ from event " + std::to_string(difference.doubted) +
               " on: a trace keeps their hash for every fourth\n";
     }
     text += "why: " + difference.why + "\n";
   }
+  if (!difference.index && difference.verdict.empty()) text += "yet every event is the same\n";
   if (!difference.verdict.empty()) text += difference.verdict + "\n";
   return text;
 }

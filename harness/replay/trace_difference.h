@@ -18,6 +18,8 @@ struct TraceDifference {
   std::uint64_t doubted = 0;  // the first event whose effects may differ: not every chain is kept (sim::thin)
   std::optional<sim::TraceRecord> left;  // absent: that run is over by then
   std::optional<sim::TraceRecord> right;
+  std::string left_event;  // the same in words; empty if this build plays it otherwise
+  std::string right_event;
   // Runs of which only the last events were kept may have parted before.
   bool may_be_earlier = false;
   std::string verdict;  // how their ends differ; empty: in nothing

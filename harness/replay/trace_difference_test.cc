@@ -41,6 +41,24 @@ TEST(TraceDifference, OneOtherChoiceIsNamed) {
   EXPECT_NE(difference.why.find("net_latency place 1 node 0 #3 is "), std::string::npos) << difference.why;
   EXPECT_NE(difference.why.find("3000000 in the second"), std::string::npos) << difference.why;
   EXPECT_NE(describe(difference).find("why: "), std::string::npos);
+  EXPECT_TRUE(difference.left_event.starts_with("event " + std::to_string(difference.event) + " "));
+}
+
+// The choices of knobs are keyed by hashes of their names, which tell nobody anything.
+TEST(TraceDifference, AKnobIsNamed) {
+  const sim::Trace drawn = recorded(1);
+  sim::DecisionLog log;
+  const Simulation simulation(options_of(drawn).value(), {}, {}, &log);
+  std::vector<sim::Override> defaults;
+  for (const sim::Override& draw : log.draws()) {
+    if (is_knob(draw.key) && !knob_of(draw.key, simulation.shape()).empty())
+      defaults.push_back({draw.key, 0});
+  }
+  ASSERT_EQ(defaults.size(), simulation.shape().knobs.size());
+  const std::string knob = knob_of(defaults.at(0).key, simulation.shape());
+  EXPECT_EQ(difference_of(drawn, recorded(1, defaults)).why,
+            "the knob " + knob + " is " + std::to_string(simulation.shape().knobs.at(knob)) +
+                " in the first and its default in the second");
 }
 
 // A trace of another program would be explained by a choice that nobody made.

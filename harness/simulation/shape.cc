@@ -110,6 +110,8 @@ class Draw {
   // Half of the dimensions are off in any one run.
   bool dimension(Place place) { return permille(Place::dimension, 500, static_cast<std::uint64_t>(place)); }
 
+  std::map<std::string, std::uint64_t> knobs;  // for Shape
+
  private:
   static sim::ChoiceKey key(Place place, std::uint64_t counter) {
     return {sim::Choice::harness, static_cast<std::uint32_t>(place), 0, counter};
@@ -120,15 +122,21 @@ class Draw {
 // Of the knobs, this share leaves its default in any one run.
 constexpr std::uint32_t kKnobPermille = 350;
 
+std::uint64_t counter_of_knob(const std::string& name) {
+  return io::digest64(std::as_bytes(std::span(name))) >> 2;
+}
+
 // Every knob of a struct of options, within its range; by its name, so that a new one shifts no other.
 template <class Options>
 void draw_knobs(Draw& draw, Options& options) {
   for_each_knob<Options>([&](const auto& knob) {
     const std::string name = std::string(knob.part).append(".").append(knob.name);
-    const std::uint64_t number = io::digest64(std::as_bytes(std::span(name))) >> 2;
+    const std::uint64_t number = counter_of_knob(name);
     if (!draw.permille(Place::dimension, kKnobPermille, number)) return;
-    set_knob(options.*knob.member,
-             draw.log_range(Place::knob, knob_number(knob.low), knob_number(knob.high), number));
+    const std::uint64_t value =
+        draw.log_range(Place::knob, knob_number(knob.low), knob_number(knob.high), number);
+    set_knob(options.*knob.member, value);
+    draw.knobs[name] = value;
   });
 }
 
@@ -516,6 +524,7 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   if (options.setting != Setting::calm && draw.permille(Place::buggify, 250)) {
     shape.rare_seed = draw.range(Place::buggify, 1, std::uint64_t{1} << 62, 1);
   }
+  shape.knobs = std::move(draw.knobs);
   return shape;
 }
 
@@ -540,6 +549,17 @@ bool is_knob(const sim::ChoiceKey& key) {
   if (key.kind != sim::Choice::harness) return false;
   const auto place = static_cast<Place>(key.place);
   return place == Place::dimension || (place == Place::buggify && key.counter == 0);
+}
+
+std::string knob_of(const sim::ChoiceKey& key, const Shape& shape) {
+  const auto place = static_cast<Place>(key.place);
+  if (key.kind != sim::Choice::harness || (place != Place::dimension && place != Place::knob)) return "";
+  const std::uint64_t counter =
+      place == Place::knob ? key.counter / 2 : key.counter;  // log_range() draws twice
+  for (const auto& [name, value] : shape.knobs) {
+    if (counter_of_knob(name) == counter) return name;
+  }
+  return "";
 }
 
 // ---- options as text ----------------------------------------------------------------------------------------------

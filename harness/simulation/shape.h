@@ -140,6 +140,7 @@ struct Shape {
   io::Duration report_delay;     // of members
   std::uint64_t rare_seed = 0;   // arms rare branches (node/rare.h); 0: none
   sim::WorldOptions world;
+  std::map<std::string, std::uint64_t> knobs;  // that were drawn, by name, as drawn; times in nanoseconds
 };
 
 // Replicas have ids 1, 2, …; clients start here.
@@ -148,6 +149,8 @@ inline constexpr std::uint64_t kFirstClient = 101;
 [[nodiscard]] Shape draw_shape(const SimulationOptions& options, sim::Decisions& decisions);
 // Is it about one dimension's leaving its default? Then 0 says no.
 [[nodiscard]] bool is_knob(const sim::ChoiceKey& key);
+// Which of the knobs that were drawn this choice is about; empty: none.
+[[nodiscard]] std::string knob_of(const sim::ChoiceKey& key, const Shape& shape);
 
 // Why no run of these options has this fault, for people; nullptr: nothing is known against it.
 [[nodiscard]] const char* obstacle_to(sim::FaultKind kind, const SimulationOptions& options);

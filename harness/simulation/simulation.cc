@@ -364,9 +364,12 @@ void Simulation::advance(io::Instant until) {
   world().run_until(until);
 }
 
+io::Instant Simulation::storm_end() const {
+  return io::Instant{kQuietStart.ns} + std::min(shape_.storm, options_.cuts.storm.value_or(shape_.storm));
+}
+
 void Simulation::storm() {
-  const io::Instant end =
-      io::Instant{kQuietStart.ns} + std::min(shape_.storm, options_.cuts.storm.value_or(shape_.storm));
+  const io::Instant end = storm_end();
   const io::Instant limit = std::min(end, stop_at_.value_or(end));
   io::Instant second = io::Instant{kQuietStart.ns} + kWarm;
   std::uint64_t before = 0;

@@ -89,6 +89,10 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   // Messages between nodes are in it only if the run has RPC: else the world knows better.
   const Traffic& traffic() const { return traffic_; }
   const sim::FaultPlan& plan() const { return faults_->plan(); }
+  const sim::Faults& faults() const { return *faults_; }
+  io::Instant storm_end() const;
+  // The replicas that heal then; nobody before.
+  const std::vector<NodeId>& core() const { return core_; }
   const std::vector<NodeId>& replicas() const { return voters_; }
   const std::vector<NodeId>& clients() const { return clients_; }
   // False: this client never starts (Cuts::without).

@@ -8,9 +8,12 @@ namespace {
 // Between a client's program and its ports. A client has no peers, and nobody calls it.
 class TappedClient final : public io::Host, private io::Remote {
  public:
-  TappedClient(io::Ports& ports, const sim::HostFactory& program, std::vector<Traffic::Call>& open)
-      : remote_(ports.remote),
+  TappedClient(NodeId self, io::Ports& ports, const sim::HostFactory& program,
+               std::vector<Traffic::Call>& open, Traffic::Exchange& last)
+      : self_(self),
+        remote_(ports.remote),
         open_(open),
+        last_(last),
         ports_{ports.clock, ports.network, ports.disk, ports.service, *this},
         program_(program(ports_)) {}
   ~TappedClient() override {
@@ -22,11 +25,11 @@ class TappedClient final : public io::Host, private io::Remote {
   void on_wake() override { program_->on_wake(); }
   void on_disk(io::DiskResult result) override { program_->on_disk(std::move(result)); }
   void on_reply(io::CallId id, io::Parcel body) override {
-    end(id);
+    end(id, body);
     program_->on_reply(id, std::move(body));
   }
   void on_call_failed(io::CallId id) override {
-    end(id);
+    end(id, std::nullopt);
     program_->on_call_failed(id);
   }
 
@@ -36,15 +39,20 @@ class TappedClient final : public io::Host, private io::Remote {
     remote_.call(to, id, std::move(body));
   }
   void cancel(io::CallId id) override {
-    end(id);
+    std::erase_if(open_, [id](const Traffic::Call& each) { return each.id == id; });
     remote_.cancel(id);
   }
-  void end(io::CallId id) {
-    std::erase_if(open_, [id](const Traffic::Call& each) { return each.id == id; });
+  void end(io::CallId id, std::optional<io::Parcel> reply) {
+    const auto call = std::ranges::find(open_, id, &Traffic::Call::id);
+    if (call == open_.end()) return;
+    last_ = {last_.number + 1, self_, std::move(*call), std::move(reply)};
+    open_.erase(call);
   }
 
+  NodeId self_;
   io::Remote& remote_;
   std::vector<Traffic::Call>& open_;
+  Traffic::Exchange& last_;
   io::Ports ports_;
   std::unique_ptr<io::Host> program_;
 };
@@ -52,7 +60,7 @@ class TappedClient final : public io::Host, private io::Remote {
 }  // namespace
 
 std::unique_ptr<io::Host> Traffic::tap(NodeId client, io::Ports& ports, const sim::HostFactory& program) {
-  return std::make_unique<TappedClient>(ports, program, open_calls_[client]);
+  return std::make_unique<TappedClient>(client, ports, program, open_calls_[client], last_exchange_);
 }
 
 void Traffic::on_step(const node::Node& node, const io::Now&, const node::Event& event,

@@ -6,6 +6,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,13 @@ class Traffic final : public node::StepObserver {
     io::Parcel body;
   };
 
+  struct Exchange {
+    std::uint64_t number = 0;  // from 1 on; 0: there was none yet
+    NodeId client;
+    Call call;
+    std::optional<io::Parcel> reply;  // none: the call failed
+  };
+
   // Makes the program of a client, and listens to its calls. What it gives must not outlive this.
   [[nodiscard]] std::unique_ptr<io::Host> tap(NodeId client, io::Ports& ports,
                                               const sim::HostFactory& program);
@@ -32,11 +40,14 @@ class Traffic final : public node::StepObserver {
 
   // By client: those of its present life that have not ended, the oldest first.
   const std::map<NodeId, std::vector<Call>>& open_calls() const { return open_calls_; }
+  // The last call of any client that was answered or failed.
+  const Exchange& last_exchange() const { return last_exchange_; }
   // By sender and receiver, if steps are observed: what was sent since the last message that arrived. It is under way, or lost.
   const std::map<std::pair<NodeId, NodeId>, std::deque<PeerMessage>>& unheard() const { return unheard_; }
 
  private:
   std::map<NodeId, std::vector<Call>> open_calls_;
+  Exchange last_exchange_;
   std::map<std::pair<NodeId, NodeId>, std::deque<PeerMessage>> unheard_;
 };
 
