@@ -632,6 +632,29 @@ TEST(Mender, BringsBackTheFrontAsFarAsItIsKept) {
   }
 }
 
+// Could a file that cannot be opened today give way to the part of it that others have, or get a neighbour in its middle?
+TEST(Mender, ReplacesABrokenFileOnlyAsAWhole) {
+  Damaged nodes(3);
+  for (const segments::Summary& file : nodes.follower.shelf.archive.files(kGroup, FileKind::segment)) {
+    journal::TestDisk::Image image = nodes.follower.shelf.disk.image();
+    for (auto& [at, sector] : image.at(text_of(file.name())).sectors)
+      sector = Bytes::copy_of(std::vector(sector.size(), std::byte{1}));
+    Shelf shelf{journal::TestDisk(image)};
+    const auto what = next_mending(shelf.archive, kGroup, nodes.written, TxnId());
+    ASSERT_TRUE(what && what->first == file.name().index);
+    Mender mender(segments::kTestStamp, kGroup, small_options(), *what);
+    shelf.writer = [&](const auto& result, auto& out) { return mender.on_disk(result, out); };
+    while (mender.step(shelf.archive, shelf.queue)) shelf.settle();
+    mender.take(nodes.leader.entries.at(what->first.value - 1), shelf.queue);
+    shelf.settle();
+    const MendingPlace place = mender.place();
+    mender.end_here(shelf.queue);
+    shelf.settle();
+    EXPECT_TRUE(mender.failed());
+    EXPECT_FALSE(next_mending(shelf.archive, kGroup, nodes.written, TxnId(UINT64_MAX), place));
+  }
+}
+
 // Could a crash while a file is replaced take what could still be read before, or leave a half-made one that counts?
 TEST(Mender, ACrashMakesNothingWorse) {
   std::uint64_t crashes = 0;

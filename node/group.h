@@ -293,6 +293,12 @@ class Group {
     std::vector<journal::Location> locations;
     bool verifies = false;  // and nobody waits for it
   };
+  // Of catching up, since the last time that it did what it was for.
+  struct Setbacks {
+    std::uint32_t failures = 0;
+    bool skipped = false;  // somebody lacked history that the log here may have
+    bool any() const { return failures > 0 || skipped; }
+  };
   // Where the log is to begin, when the manifest says so.
   struct Front {
     EntryId last;             // before it
@@ -491,7 +497,7 @@ class Group {
                        const std::vector<Bytes>& payloads, Context& context);
   std::expected<TxnId, segments::Lack> first_at(std::uint64_t time, Context& context);
   bool refuse_late(const WaitingFeed& waiting, Context& context) const;
-  bool refuse_lack(io::CallId call, segments::Lack lack, Context& context) const;
+  bool refuse_lack(io::CallId call, std::optional<TxnId> id, segments::Lack lack, Context& context) const;
   bool refuse_dropped(io::CallId call, Context& context) const;
   bool is_dropped(segments::Lack lack, const Context& context) const;
   bool answer_lookups(Context& context);
@@ -578,8 +584,8 @@ class Group {
   std::optional<CatchUp> catch_up_;
   NodeId catch_up_from_;
   io::Instant ask_at_ = io::kNever;
-  bool asked_ = false;                        // and nothing came since
-  std::uint32_t catch_ups_failed_ = 0;        // in a row
+  bool asked_ = false;  // and nothing came since
+  Setbacks setbacks_;
   io::Instant catch_up_again_at_{INT64_MIN};  // after very many of those
   std::optional<std::uint64_t> installing_;   // the manifest's number
   std::deque<Ask> asks_;                      // of others, that wait for this disk, or for their turn
@@ -589,7 +595,7 @@ class Group {
   io::Instant mend_ask_at_;           // other nodes
   std::uint32_t mends_in_vain_ = 0;   // questions in a row
   NodeId mend_helper_;                // who answered the last question; nobody: it is another one's turn
-  Index mend_behind_;                 // nobody has what is lacking up to here
+  MendingPlace mend_behind_;          // nobody has what is lacking up to here
   bool saves_anew_ = false;           // no snapshot is whole, or another node needs a later one
   bool saves_now_ = false;            // it was told to (save_now)
   bool packs_early_ = false;          // another node lacks history that is only in the log here

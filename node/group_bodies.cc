@@ -281,7 +281,7 @@ bool Group::collect_repairs(Context& context) {
     keep(repair.entry.index, std::move(repair.payload));
     bodies_arrived_ = true;
     run(raft::Repaired{repair.entry}, context);
-    if (core_.faults().empty() && !catch_up_) catch_ups_failed_ = 0;  // what they were for has come
+    if (core_.faults().empty() && !catch_up_) setbacks_ = {};  // what they were for has come
   }
   return any;
 }

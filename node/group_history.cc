@@ -431,17 +431,17 @@ void Group::catch_up(Context& context) {
         context.archive.remove(snapshot.name(), context.out.disk);
     }
     end_catch_up(context);
-    if (++catch_ups_failed_ > kCatchUpsWithHistory)
+    if (++setbacks_.failures > kCatchUpsWithHistory)
       catch_up_again_at_ = context.now.monotonic + options_.election_timeout * kCatchUpPause;
     return;
   }
   const bool rescues =
-      catch_ups_failed_ > 0 || REEL_BUGGIFY(options_.rare, "group.prefers_its_log", core_.last_index().value);
+      setbacks_.any() || REEL_BUGGIFY(options_.rare, "group.prefers_its_log", core_.last_index().value);
   const bool can_write = can_begin_segment(context);
   if (rescues && can_write && rescue_from_log(context)) return;
   const bool looks = rescues && may_rescue() && !next_to_rescue() && catch_up_->look_ahead();
   if (looks) note(NoteMark{"group.asks_what_is_committed"}, context);
-  if (catch_ups_failed_ >= kCatchUpsWithHistory && catch_up_->brings_history() && !looks) {
+  if (setbacks_.failures >= kCatchUpsWithHistory && catch_up_->brings_history() && !looks) {
     const bool serves = compactor_ && catch_up_->snapshot().end.entry.index <= state_.applied();
     const bool waits = serves || (can_write && next_to_rescue());
     note(NoteMark{waits ? "group.waits_with_its_log" : "group.state_alone_will_do"}, context);
@@ -484,8 +484,8 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
   }
   if (!catch_up_) return;
   const bool skips = may_rescue() && catch_up_->skips(reply, low_water(context));
-  if (skips && (catch_ups_failed_ == 0 || (can_begin_segment(context) && next_to_rescue() == reply.index))) {
-    catch_ups_failed_ = std::max(catch_ups_failed_, 1u);  // the log comes first
+  if (skips && (!setbacks_.any() || (can_begin_segment(context) && next_to_rescue() == reply.index))) {
+    setbacks_.skipped = true;  // the log comes first
   } else if (!catch_up_->take(from, reply, context.out.disk)) {
     return;
   }
@@ -507,7 +507,7 @@ void Group::install(Context& context) {
   if (!installing_) installing_ = save_front(snapshot, context);
   if (context.manifest.saved() < *installing_) return;
   end_catch_up(context);
-  catch_ups_failed_ = 0;
+  setbacks_ = {};
   front_.reset();
   if (applied) {
     note(NoteMark{"group.snapshot_for_the_trailing_state"}, context);

@@ -30,7 +30,7 @@ void Group::mend(Context& context) {
   }
   if (mender_->failed()) {
     note(NoteMark{"group.mending_failed"}, context);
-    if (mender_->place() == kBehindAll) mend_behind_ = kBehindAll;  // else no other damage has its turn again
+    if (mender_->place().in_front) mend_behind_ = mender_->place();  // else the round never ends
     mender_.reset();
     mend_helper_ = NodeId();
     mend_at_ = now + options_.election_timeout * 2;  // whoever wanted it gone comes first
@@ -91,7 +91,7 @@ void Group::look_for_damage(Context& context) {
       io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
   const auto what = next_mending(context.archive, id_, written, low_water, mend_behind_, draw);
   if (!what) {
-    if (std::exchange(mend_behind_, Index()) != Index())
+    if (std::exchange(mend_behind_, {}) != MendingPlace())
       mend_at_ = context.now.monotonic + options_.election_timeout * kMendAgain;
     return;
   }

@@ -60,7 +60,7 @@ bool Group::answer_feed(WaitingFeed& waiting, Context& context) {
   if (is_loading()) return refuse_late(waiting, context);
   if (feed.from_time > 0) {
     const auto first = first_at(feed.from_time, context);
-    if (!first) return refuse_lack(waiting.call, first.error(), context);
+    if (!first) return refuse_lack(waiting.call, std::nullopt, first.error(), context);
     feed.from = std::max(feed.from, *first);
     // Found for good: looking again would take another block, and a small cache has room for one of the two.
     if (*first < state_.next_id()) feed.from_time = 0;
@@ -90,10 +90,11 @@ bool Group::refuse_late(const WaitingFeed& waiting, Context& context) const {
   return true;
 }
 
-// False: it waits for the disk.
-bool Group::refuse_lack(io::CallId call, segments::Lack lack, Context& context) const {
+// False: it waits for the disk. `id`: what cannot be read, if that is known.
+bool Group::refuse_lack(io::CallId call, std::optional<TxnId> id, segments::Lack lack,
+                        Context& context) const {
   if (lack == segments::Lack::pending) return false;
-  if (is_dropped(lack, context)) return refuse_dropped(call, context);
+  if ((id && *id < low_water(context)) || is_dropped(lack, context)) return refuse_dropped(call, context);
   note(NoteMark{"group.history_is_elsewhere"}, context);
   refuse(call, ErrorCode::unavailable, context);
   return true;
@@ -125,7 +126,7 @@ bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
   Index at;
   if (waiting.feed.from < state_.first_id()) {
     auto history = read_history(waiting.feed.from, waiting.feed.bytes_max, context);
-    if (!history) return refuse_lack(waiting.call, history.error(), context);
+    if (!history) return refuse_lack(waiting.call, waiting.feed.from, history.error(), context);
     note(NoteMark{"group.feeds_history"}, context);
     result.entries = std::move(history->payloads);
     for (const Bytes& payload : result.entries) bytes += payload.size();
@@ -167,7 +168,7 @@ bool Group::answer_matches(WaitingFeed& waiting, Context& context) {
   bool missing = false;
   if (feed.from < state_.first_id()) {
     const auto history = read_history(feed.from, std::max<std::uint64_t>(scan_max, 1), context);
-    if (!history) return refuse_lack(waiting.call, history.error(), context);
+    if (!history) return refuse_lack(waiting.call, feed.from, history.error(), context);
     return answer_selected(waiting, selection, history->payloads, context);
   }
   for (Index at = state_.entry_of(feed.from); at <= state_.applied() && !enough && !missing; ++at) {
@@ -211,7 +212,7 @@ bool Group::answer_selected(const WaitingFeed& waiting, log::Selection& selectio
     fed_bytes_ += payload.size();
     const auto walk = selection.walk(payload);
     if (walk == log::Selection::Walk::malformed)
-      return refuse_lack(waiting.call, segments::Lack::damaged, context);
+      return refuse_lack(waiting.call, std::nullopt, segments::Lack::damaged, context);
     if (walk == log::Selection::Walk::full) break;
   }
   reply(waiting.call, result_of(selection, state_.next_id()), context);
@@ -237,7 +238,7 @@ bool Group::answer_lookup(const WaitingLookup& waiting, Context& context) {
   if (waiting.id < state_.base().next) return refuse_dropped(waiting.call, context);
   if (waiting.id < state_.first_id()) {
     const auto history = read_history(waiting.id, 1, context);
-    if (!history) return refuse_lack(waiting.call, history.error(), context);
+    if (!history) return refuse_lack(waiting.call, waiting.id, history.error(), context);
     result.transaction = find_transaction(history->payloads.front(), waiting.id);
   } else if (waiting.id < state_.next_id()) {
     const Index at = state_.entry_of(waiting.id);

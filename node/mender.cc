@@ -28,52 +28,76 @@ const segments::Damage* damage_at(const std::vector<segments::Damage>& damages, 
   return found == damages.end() ? nullptr : &*found;
 }
 
+// next_mending(), of one group.
+struct MendingSearch {
+  const segments::Archive& archive;
+  GroupId group;
+  Position written;
+  std::uint64_t draw;
+  std::vector<segments::Summary> files = archive.files(group, FileKind::segment);
+  std::vector<segments::Damage> damages = archive.damages(group);
+
+  std::optional<Mending> damage(Index behind) const;
+  std::optional<Mending> end(Index behind) const;
+  std::optional<Mending> front(Index behind, TxnId low_water) const;
+  std::optional<Mending> lacking(Index first, Index last, Index behind) const;
+};
+
+std::optional<Mending> MendingSearch::damage(Index behind) const {
+  for (const segments::Damage& each : damages) {
+    if (!can_be_mended(each)) continue;
+    const auto old = std::ranges::find(files, each.file, &segments::Summary::name);
+    if (old == files.end()) {
+      const Index last = each.last.value > 0 ? each.last : written.entry.index;
+      if (auto what = lacking(each.first, last, behind)) return what;
+    } else if (each.file.index > behind) {
+      return Mending{old->begin.entry.index + 1, old->end.entry.index, old->begin, old->end, bound_of(*old)};
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<Mending> MendingSearch::end(Index behind) const {
+  const Index held = files.empty() ? Index() : files.back().end.entry.index;
+  return lacking(held + 1, written.entry.index, behind);
+}
+
+std::optional<Mending> MendingSearch::front(Index behind, TxnId low_water) const {
+  if (files.empty() || files.front().begin.next_id <= low_water) return std::nullopt;
+  auto what = lacking(Index(1), files.front().begin.entry.index, behind);
+  if (!what) return std::nullopt;
+  what->begin.reset();
+  what->may_begin_later = true;
+  return what;
+}
+
+// Entries of which no file can be opened. A broken one is replaced as a whole or not at all: it may be read again some day.
+std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index behind) const {
+  if (last < first || last <= behind) return std::nullopt;
+  const segments::Damage* cause = damage_at(damages, last);
+  Mending what{first, last};
+  what.is_gap = cause == nullptr || archive.free(cause->file);
+  if (first <= behind && !what.is_gap) return std::nullopt;
+  if (first <= behind) what.first = behind + 1 + draw % (last - behind);
+  if (what.first == Index(1)) what.begin = Position{};
+  if (last == written.entry.index) what.end = written;
+  for (const segments::Summary& file : files) {
+    if (file.end.entry.index + 1 == what.first) what.begin = file.end;
+    if (file.begin.entry.index == last) what.end = file.begin;
+  }
+  return what;
+}
+
 }  // namespace
 
 std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group, const Position& written,
-                                    TxnId low_water, Index behind, std::uint64_t draw) {
-  if (archive.replacing(group) || behind == kBehindAll) return std::nullopt;
-  const std::vector<segments::Summary> files = archive.files(group, FileKind::segment);
-  const std::vector<segments::Damage> damages = archive.damages(group);
-  const auto damage = std::ranges::find_if(damages, [behind](const segments::Damage& each) {
-    const bool gap_goes_on = each.problem == segments::Problem::missing && each.last > behind;
-    return can_be_mended(each) && (each.file.index > behind || gap_goes_on);
-  });
-  Mending what;
-  if (damage != damages.end()) {
-    const auto old = std::ranges::find(files, damage->file, &segments::Summary::name);
-    if (old != files.end()) {
-      return Mending{old->begin.entry.index + 1, old->end.entry.index, old->begin, old->end, bound_of(*old)};
-    }
-    what = {damage->first, damage->last.value > 0 ? damage->last : written.entry.index};
-  } else {
-    const Index end = files.empty() ? Index() : files.back().end.entry.index;
-    what = {end + 1, written.entry.index};
-    const bool front_is_lost = !files.empty() && files.front().begin.next_id > low_water;
-    const bool is_broken = damage_at(damages, what.last) != nullptr && what.first <= behind;
-    const bool is_known = what.last < what.first || what.last <= behind || is_broken;
-    if (is_known && !front_is_lost) return std::nullopt;
-    if (is_known) {
-      const Position& begin = files.front().begin;
-      return Mending{Index(1),
-                     begin.entry.index,
-                     std::nullopt,
-                     begin,
-                     {},
-                     true,
-                     damage_at(damages, begin.entry.index) == nullptr};
-    }
-  }
-  if (what.last < what.first) return std::nullopt;
-  if (what.first <= behind) what.first = behind + 1 + draw % (what.last - behind);
-  what.is_gap = archive.free({group, FileKind::segment, what.first});
-  if (what.first == Index(1)) what.begin = Position{};
-  if (what.last == written.entry.index) what.end = written;
-  for (const segments::Summary& file : files) {
-    if (file.end.entry.index + 1 == what.first) what.begin = file.end;
-    if (file.begin.entry.index == what.last) what.end = file.begin;
-  }
-  return what;
+                                    TxnId low_water, MendingPlace behind, std::uint64_t draw) {
+  if (archive.replacing(group)) return std::nullopt;
+  const MendingSearch search{archive, group, written, draw};
+  if (behind.in_front) return search.front(behind.entry, low_water);
+  if (auto what = search.damage(behind.entry)) return what;
+  if (auto what = search.end(behind.entry)) return what;
+  return search.front(Index(), low_water);
 }
 
 Mender::Mender(const journal::Stamp& stamp, GroupId group, const CompactorOptions& options,
@@ -166,11 +190,11 @@ bool Mender::take_block(const Bytes& block, DiskQueue& out) {
   }
   if (head->begin.entry.index >= next()) {
     if (!what_.may_begin_later || file_) return false;
-    if (head->begin.entry.index >= what_.last) {  // whoever was asked has no more than this node
+    what_.first = std::min(head->begin.entry.index, what_.last) + 1;
+    if (what_.first > what_.last) {  // whoever was asked has no more than this node
       give_up(out);
       return true;
     }
-    what_.first = head->begin.entry.index + 1;
   }
   const auto raw = decompressor_.decompress(*head, block);
   const auto content = raw ? segments::unpack_entries(*head, *raw) : std::unexpected(raw.error());

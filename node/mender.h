@@ -26,16 +26,19 @@ struct Mending {
   bool may_begin_later = false;               // where others' history begins: before that it was dropped
   bool is_gap = false;                        // there is no old file, not even a broken one
 };
-// In the order of mending, the place of what is missing before the first segment.
-inline constexpr Index kBehindAll{UINT64_MAX};
+// How far a round of mending has come: nobody had this entry, and all before it waits for the next round.
+struct MendingPlace {
+  bool in_front = false;  // of the first segment, which comes last: often it is only dropped
+  Index entry{};
+  bool operator==(const MendingPlace&) const = default;
+};
 // What to make anew next: the first segment of the group that has damage, or the first gap. `written`: history reaches so far,
-// says whoever wrote it. `low_water`: it begins there or earlier, unless something is lost. `behind`: nobody had this entry, and
-// all up to it has to wait. If it lies in a gap, the rest of that comes next, from a place that `draw` chooses: O(log entries) tries
-// are expected to find where a loss ends, and each round tries other places. Not so before the first segment.
-// nullopt: nothing that others could help with.
+// says whoever wrote it. `low_water`: it begins there or earlier, unless something is lost. If `behind` lies in a gap, the rest of that
+// comes next, from a place that `draw` chooses: O(log entries) tries are expected to find where a loss ends, and each round tries
+// other places. nullopt: nothing that others could help with.
 [[nodiscard]] std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group,
                                                   const segments::Position& written, TxnId low_water,
-                                                  Index behind = {}, std::uint64_t draw = 0);
+                                                  MendingPlace behind = {}, std::uint64_t draw = 0);
 
 class Mender {
  public:
@@ -53,7 +56,7 @@ class Mender {
   // False if the result is not one of its own.
   bool on_disk(const io::DiskResult& result, DiskQueue& out);
   // For next_mending(), if nobody has what it lacks.
-  Index place() const { return what_.may_begin_later && !file_ ? kBehindAll : next(); }
+  MendingPlace place() const { return {what_.may_begin_later && !file_, next()}; }
   // Nobody has. Of a gap it keeps what has come; else as give_up().
   void end_here(DiskQueue& out);
   // It is not wanted any more: ends in failed(), at once if nothing was begun.

@@ -38,7 +38,7 @@ TEST(Scenarios, WhatRotsHereAndIsDroppedElsewhereIsLeftBehind) {
         EXPECT_GT(cluster.log_begins(node), 130u) << "it goes on packing";
         cluster.power_loss();
         expect_agreement(cluster, client, 3);
-        for (const std::uint32_t other : {node % 3 + 1, (node + 1) % 3 + 1}) cluster.crash(other);
+        for (const std::uint32_t other : others_than(node)) cluster.crash(other);
         const auto kept = client.read(60);
         ASSERT_TRUE(kept && !kept->empty());
         EXPECT_EQ(kept->front().data, noise(60));

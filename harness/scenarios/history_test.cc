@@ -421,7 +421,7 @@ TEST(Scenarios, WhoHoldsUpTheJournalTakesItsHistoryLater) {
       expect_agreement(cluster, client, 3);
       EXPECT_EQ(cluster.seen("group.history_comes_later"), 1u);
       client.sleep(io::seconds(20));  // an election timeout for each of fifty segments
-      for (const std::uint32_t other : {away % 3 + 1, (away + 1) % 3 + 1}) cluster.crash(other);
+      for (const std::uint32_t other : others_than(away)) cluster.crash(other);
       for (std::uint64_t id = 0; id <= 400; id += 10) {
         const auto kept = client.read(id);
         ASSERT_TRUE(kept && !kept->empty()) << id;

@@ -1,7 +1,7 @@
 // A node catches up while nobody can bring all of history: what it keeps of its own log, and what it says of what it lacks.
 #include <gtest/gtest.h>
 
-#include <array>
+#include <set>
 #include <string>
 
 #include "harness/scenarios/script.h"
@@ -20,15 +20,14 @@ void lose_first_block(Cluster& cluster, std::uint32_t node) {
   ASSERT_GT(cluster.mistake(node, noise(0).substr(100, 20), DiskMistake::lost_write), 0u);
 }
 
-void expect_noise(Client& client, std::uint64_t from, std::uint64_t end) {
+void expect_noise(Client& client, std::uint64_t from, std::uint64_t end,
+                  const std::set<std::uint64_t>& frail_ones = {}) {
   for (std::uint64_t id = from; id < end; ++id) {
     const auto kept = client.read(id, 0, kSoon);
     ASSERT_TRUE(kept && !kept->empty()) << "transaction " << id << " is lost";
-    EXPECT_TRUE(kept->front().data == noise(id) || kept->front().data == frail(id)) << id;
+    EXPECT_TRUE(kept->front().data == (frail_ones.contains(id) ? frail(id) : noise(id))) << id;
   }
 }
-
-std::array<std::uint32_t, 2> others_than(std::uint32_t node) { return {node % 3 + 1, (node + 1) % 3 + 1}; }
 
 // A follower misses 200 transactions, of which one rots on both other nodes before it is back. Who it is; its disk is
 // left full, so that no segment of its own follows.
@@ -89,7 +88,7 @@ TEST(Scenarios, HistoryBehindTheDamageTellsWhatIsCommitted) {
       for (const std::uint32_t each : {second, behind}) cluster.restart(each);
       wait_for(client, [&] { return cluster.applied(behind) == 200; });
       cluster.crash(second);
-      expect_noise(client, 0, 10);
+      expect_noise(client, 0, 10, {5});
     });
   });
 }
@@ -133,6 +132,56 @@ TEST(Scenarios, WhatNobodyHasHoldsUpNothingBehindIt) {
   });
 }
 
+// The very first transaction was lost everywhere. Once a node that came later had a segment of its own, it asked for nothing else.
+TEST(Scenarios, ALostBeginningHoldsUpNothingBehindIt) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t late = catch_up_without(cluster, client, 0);
+      cluster.fill_disk(late, false);
+      for (std::uint64_t i = 200; i < 300; ++i) commit(client, noise(i));
+      client.sleep(io::seconds(60));
+      for (const std::uint32_t other : others_than(late)) cluster.crash(other);
+      expect_noise(client, 1, 300);
+    });
+  });
+}
+
+// Could every round of the search pass over the few transactions between two losses?
+TEST(Scenarios, WhatLiesBetweenTwoLossesIsFound) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      cluster.crash(3);
+      for (std::uint64_t i = 0; i < 200; ++i) commit(client, i >= 50 && i < 60 ? frail(i) : noise(i));
+      for (const std::uint32_t other : {1, 2}) {
+        for (const std::uint64_t id : {50, 54, 55, 56, 57, 58, 59}) rot_frail(cluster, other, id);
+      }
+      cluster.restart(3);
+    });
+    cluster.run_for(io::seconds(300));
+    for (const std::uint32_t other : {1, 2}) cluster.crash(other);
+    expect_run(cluster, [](Client& client) { expect_noise(client, 51, 54, {51, 52, 53}); });
+  });
+}
+
+// A node that lacked what was dropped told its reader to try again, for ever, since it lacked more than that.
+TEST(Scenarios, WhatIsDroppedIsNotWaitedFor) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t late = catch_up_without(cluster, client, 0);
+      ASSERT_TRUE(client.drop_before(100));
+      client.sleep(kSoon);
+      for (const std::uint32_t other : others_than(late)) cluster.crash(other);
+      EXPECT_FALSE(client.read(100, 0, kSoon).has_value());
+      EXPECT_EQ(cluster.seen("group.history_is_dropped"), 0u) << "others have that";
+      EXPECT_FALSE(client.read(10, 0, kSoon).has_value());
+      EXPECT_GT(cluster.seen("group.history_is_dropped"), 0u);
+    });
+  });
+}
+
 // A node that lacked history fell behind again. Its log did not join its history, and was given up unseen.
 TEST(Scenarios, ALogBehindAGapIsKeptToo) {
   for_seeds([](std::uint64_t seed) {
@@ -151,7 +200,7 @@ TEST(Scenarios, ALogBehindAGapIsKeptToo) {
       wait_for(client, [&] { return cluster.applied(late) == 400; });
       EXPECT_GT(cluster.log_begins(late), 210u);
       for (const std::uint32_t other : others_than(late)) cluster.crash(other);
-      expect_noise(client, 200, 201);
+      expect_noise(client, 200, 201, {200});
     });
   });
 }
@@ -225,7 +274,7 @@ TEST(Scenarios, NoLogIsGivenUpForOneEntryThatNobodyCanBring) {
       ASSERT_TRUE(comes_back || client.drop_before(40));
       wait_for(client, [&] { return cluster.applied(node) > 120; });
       for (const std::uint32_t each : {leader, away}) cluster.crash(each);
-      expect_noise(client, comes_back ? 1 : 40, 120);
+      expect_noise(client, comes_back ? 1 : 40, 120, {5});
     });
   });
 }

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <functional>
 #include <map>
 #include <string>
@@ -37,6 +38,11 @@ inline void for_seeds(const std::function<void(std::uint64_t)>& scenario) {
 inline void wait_for(Client& client, const std::function<bool()>& condition,
                      io::Duration interval = io::milliseconds(5)) {
   while (!condition()) client.sleep(interval);
+}
+
+// In a cluster of three.
+inline std::array<std::uint32_t, 2> others_than(std::uint32_t node) {
+  return {node % 3 + 1, (node + 1) % 3 + 1};
 }
 
 // Waits until somebody else than `not_this` leads; who does.
