@@ -4,7 +4,7 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <set>
+#include <optional>
 
 #include "harness/command/command.h"
 #include "harness/disk/journal_files.h"
@@ -95,58 +95,56 @@ ordered_json json_of(const Finding& finding) {
   return json;
 }
 
-// A log that does not begin with its first entry needs a state to go on from. By names and sizes alone, since a running node replaces them.
-std::vector<SealedFinding> missing_states(const std::string& directory) {
-  const auto tables = read_tables(directory);
-  if (!tables) return {};
-  std::map<GroupId, Index> saved;
+// Of a group, by names and sizes alone, since a running node replaces files.
+struct Newest {
+  Index snapshot;  // its last entry
+  Index segment;   // its first one
+};
+
+std::optional<std::map<GroupId, Newest>> newest_files(const std::string& directory) {
+  std::map<GroupId, Newest> newest;
   std::error_code error;
   for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
        it.increment(error)) {
     const auto name = segments::name_from(it->path().filename().string());
+    if (!name) continue;
     std::error_code gone;
     const bool is_cut = !segments::is_size_of_a_file(it->file_size(gone)) && !gone;
-    if (name && name->kind == FileKind::snapshot && !is_cut)
-      saved[name->group] = std::max(saved[name->group], name->index);
+    Newest& known = newest[name->group];
+    if (name->kind == FileKind::segment) known.segment = std::max(known.segment, name->index);
+    if (name->kind == FileKind::snapshot && !is_cut) known.snapshot = std::max(known.snapshot, name->index);
   }
-  std::vector<SealedFinding> missing;
-  for (const auto& [group, log] : tables->manifest) {
-    if (error || saved[group] + 1 >= log.first) continue;
-    const Index last = log.first - 1;
-    missing.push_back({text_of(segments::FileName{group, FileKind::snapshot, last}), std::nullopt,
-                       kNoSuchFile, group, FileKind::snapshot, last, last});
-  }
-  return missing;
+  return error ? std::nullopt : std::optional(newest);
 }
 
-// And history up to there. A later segment than those that were read is told as damaged, or a running node has just made it.
-std::vector<SealedFinding> missing_ends(const std::string& directory, const SealedDirectory& sealed) {
+// A log that does not begin with its first entry needs a state to go on from, and history up to there.
+std::vector<SealedFinding> missing_files(const std::string& directory, const SealedDirectory& sealed) {
   const auto tables = read_tables(directory);
-  if (!tables) return {};
+  auto newest = newest_files(directory);
+  if (!tables || !newest) return {};
   std::map<GroupId, Index> ends;
   for (const SealedFile& file : sealed.files) {
     const segments::Summary& summary = file.seal.summary;
     if (summary.kind == FileKind::segment)
       ends[summary.group] = std::max(ends[summary.group], summary.end.entry.index);
   }
-  std::set<GroupId> going_on;
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
-       it.increment(error)) {
-    const auto name = segments::name_from(it->path().filename().string());
-    if (name && name->kind == FileKind::segment && name->index > ends[name->group])
-      going_on.insert(name->group);
-  }
-  std::vector<SealedFinding> missing;
+  std::vector<SealedFinding> missing, history;
   for (const auto& [group, log] : tables->manifest) {
-    const Index first = ends[group] + 1;
-    if (error || going_on.contains(group) || first >= log.first) continue;
-    missing.push_back({text_of(segments::FileName{group, FileKind::segment, first}), std::nullopt,
+    if (log.first <= Index(1)) continue;
+    const Index first = ends[group] + 1, last = log.first - 1;
+    if ((*newest)[group].snapshot < last) {
+      missing.push_back({text_of(segments::FileName{group, FileKind::snapshot, last}), std::nullopt,
+                         kNoSuchFile, group, FileKind::snapshot, last, last});
+    }
+    // A later segment than those that were read is told as damaged, or a running node has just made it.
+    if (first > last || (*newest)[group].segment >= first) continue;
+    history.push_back({text_of(segments::FileName{group, FileKind::segment, first}), std::nullopt,
                        std::string(kNoSuchFile) + " (no harm if retention has dropped all that)", group,
-                       FileKind::segment, first, log.first - 1});
+                       FileKind::segment, first, last});
   }
   // What is dropped stands in the cluster's log, which takes a node to read.
-  if (!missing.empty() && rehearse_start(directory).status.damaged == 0) missing.clear();
+  if (!history.empty() && rehearse_start(directory).status.damaged > 0)
+    missing.insert(missing.end(), history.begin(), history.end());
   return missing;
 }
 
@@ -158,8 +156,7 @@ Exit verify(const VerifyFlags& flags) {
   std::vector<Finding> findings;
   for (const JournalFinding& finding : journal->findings) findings.push_back(told(finding));
   for (const SealedFinding& finding : sealed->findings) findings.push_back(told(finding));
-  for (const SealedFinding& finding : missing_states(flags.directory)) findings.push_back(told(finding));
-  for (const SealedFinding& finding : missing_ends(flags.directory, *sealed))
+  for (const SealedFinding& finding : missing_files(flags.directory, *sealed))
     findings.push_back(told(finding));
   if (flags.json) {
     ordered_json all = ordered_json::array();
@@ -192,7 +189,8 @@ void add_disk_verify(CLI::App& disk, Run& run) {
       "It never writes. Exit status 1: something is damaged, and each finding says what is lost and what to "
       "do.\nIf the node does not start with its journal, the first finding says why, and the others which "
       "entries "
-      "it lacks.");
+      "it lacks.\nWhether the oldest segments were lost or dropped only a running cluster knows: see reel "
+      "status.");
   command->add_option("DIR", flags->directory, "the data directory")->required();
   command->add_flag("--json", flags->json, "one JSON object");
   command->callback([flags, &run] { run = [flags] { return verify(*flags); }; });
