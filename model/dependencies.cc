@@ -301,6 +301,19 @@ void Dependencies::meet_in_no_order(std::uint32_t reader, std::uint32_t key,
     report_duplicate(reader, key, *twice);
 }
 
+// A list that contradicts the order still shows who appended behind whom: which of the two was read first must not hide a G0.
+void Dependencies::depend_in_turn(std::uint32_t key, std::span<const std::uint64_t> list) {
+  std::uint32_t last = kNone;
+  for (const std::uint64_t value : list) {
+    const std::uint32_t write = find(key, value);
+    if (write == kNone || !is_counted(write)) continue;
+    if (last != kNone && in_turn_.emplace(last, write).second)
+      graph_.add(writes_[last].transaction, writes_[write].transaction, Dependency::ww, Level::plain, key,
+                 last, write);
+    last = write;
+  }
+}
+
 // False if the list contradicts the order.
 bool Dependencies::take_list(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list) {
   const std::vector<Element>& order = keys_[key].order;
@@ -309,6 +322,7 @@ bool Dependencies::take_list(std::uint32_t reader, std::uint32_t key, std::span<
   while (agreed < shared && order[agreed].value == list[agreed]) ++agreed;
   if (agreed < shared) {
     meet_in_no_order(reader, key, list);
+    depend_in_turn(key, list);
     report(Anomaly::incompatible_order, {reader, keys_[key].ordered_by},
            name(reader) + " and " + name(keys_[key].ordered_by) + " read key " + key_text(key_names_[key]) +
                " differently from element " + text_of(agreed) + " on: " + value_text(list[agreed]) + " and " +

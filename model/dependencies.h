@@ -109,6 +109,7 @@ class Dependencies {
   bool meet(std::uint32_t reader, std::uint32_t key, std::uint64_t value, std::uint32_t write);
   void depend_on_last(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> seen);
   void meet_in_no_order(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list);
+  void depend_in_turn(std::uint32_t key, std::span<const std::uint64_t> list);
   bool take_list(std::uint32_t reader, std::uint32_t key, std::span<const std::uint64_t> list);
   bool extend(std::uint32_t reader, std::uint32_t key, std::uint64_t value);
 
@@ -150,6 +151,7 @@ class Dependencies {
   // Transaction, key: it read more than one version there, so nothing can be said of which one its writes follow.
   std::set<std::pair<std::uint32_t, std::uint32_t>> wavering_;
   std::set<std::pair<std::uint32_t, std::uint64_t>> garbage_;  // key, value: in an order, and nobody wrote it
+  std::set<std::pair<std::uint32_t, std::uint32_t>> in_turn_;  // writes that depend_in_turn() has joined
   std::vector<std::uint8_t> counted_;
   std::vector<std::uint32_t> to_look_at_;
   std::uint64_t counted_total_ = 0;

@@ -195,7 +195,19 @@ TEST(Transactions, IncompatibleOrder) {
   h.add({h.write(1, 2)});
   h.add({h.read(1, {1, 2})});
   h.add({h.read(1, {2, 1})});
-  EXPECT_EQ(names_of(check(h)), "incompatible-order");
+  EXPECT_EQ(names_of(check(h)), "incompatible-order G0");
+}
+
+TEST(Transactions, AnIncompatibleOrderHidesNoCycleOfWrites) {
+  // Read uncommitted allows the one, and the other could show only in the list that was read first.
+  for (const bool short_first : {false, true}) {
+    History h;
+    h.add({h.write(1, 1), h.write(1, 3)});
+    h.add({h.write(1, 2)});
+    for (const bool is_short : {short_first, !short_first})
+      h.add({h.read(1, is_short ? List{2} : List{1, 2, 3})});
+    EXPECT_TRUE(check(h).violates(Isolation::read_uncommitted));
+  }
 }
 
 TEST(Transactions, AppendsOfOneTransactionKeepTheirOrder) {
