@@ -149,6 +149,21 @@ TEST(Campaign, ARunThatDiesIsAFailureOfItsSeedAlone) {
   EXPECT_EQ(seeds, (std::set<std::uint64_t>{4, 9}));
 }
 
+// One place of death would be as many failures as there are ways to it.
+TEST(Campaign, ADeathIsKnownByItsPlace) {
+  const std::function<void(std::uint64_t)> descend = [&descend](std::uint64_t depth) {
+    if (depth == 0) (void)raise(SIGSEGV);
+    descend(depth - 1);
+    ADD_FAILURE();
+  };
+  const CampaignReport report = run(campaign_of(3, [&](const SimulationOptions& options) {
+    descend(options.seed);
+    return pretend(options);
+  }));
+  ASSERT_EQ(report.failing.size(), 1u);
+  EXPECT_FALSE(report.failing.begin()->second.failure.text.contains("at fault"));
+}
+
 // A run that never ends would hold up its campaign for ever.
 TEST(Campaign, ARunThatNeverEndsCountsAsDead) {
   CampaignOptions options = campaign_of(4, [](const SimulationOptions& one) {

@@ -186,14 +186,14 @@ void Workers::bury(Worker& worker, const Done& done) {
                                         : "ended with status " + std::to_string(WEXITSTATUS(status));
   const bool endless = WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU;
   if (endless) how = "did not end within " + std::to_string(limits_.cpu_seconds_max) + " s of processor time";
-  std::string where;
-  if (words.starts_with(kLastWords)) where = words.substr(words.find(' ', kLastWords.size()) + 1);
+  const std::string where = place_of_death(words);
   std::string site = endless ? "endless" : "dead";
   record.failure = {FailureClass::crash,
                     "process",
                     site,
                     "process | " + how + (where.empty() ? "" : " | " + where),
-                    "the process " + how + (where.empty() ? "" : ", at " + where),
+                    "the process " + how +
+                        (where.empty() ? "" : ", at" + words.substr(words.rfind(' ', words.find("+0x")))),
                     {}};
   done(*worker.job, std::move(record));
 }

@@ -268,9 +268,10 @@ Exit SimCommand::run() const {
   if (!report) refuse(report.error());
   const Exit exit = tell(*report, {json, matrix, junit});
   for (const auto& [signature, kind] : report->failing) {
-    if (traces.empty() || !kind.failure.trace.empty() || kind.failure.kind == FailureClass::crash) continue;
-    fmt::print(stderr, "seed {} has no trace in '{}': --seed with --trace records one, or says why not\n",
-               run_in_words(kind.seed, kind.respin), traces);
+    if (traces.empty() || !kind.failure.trace.empty()) continue;
+    fmt::print(stderr, "seed {} has no trace in '{}': {}\n", run_in_words(kind.seed, kind.respin), traces,
+               kind.failure.kind == FailureClass::crash ? "reel shrink --seed records a run that dies, too"
+                                                        : "--seed with --trace records one, or says why not");
   }
   if (report->interrupted && !options.file.empty()) {
     fmt::print(stderr, "`reel sim --resume {}` goes on\n", options.file);

@@ -1,5 +1,31 @@
 #include "harness/process/last_words.h"
 
+#include <unistd.h>
+
+#include <algorithm>
+
+namespace reel::harness {
+
+std::string place_of_death(std::string_view words) {
+  constexpr int kFrames = 2;
+  char path[4096];
+  const ssize_t length = readlink("/proc/self/exe", path, sizeof path);
+  std::string_view self(path, length > 0 ? static_cast<std::size_t>(length) : 0);
+  self.remove_prefix(self.rfind('/') == std::string_view::npos ? 0 : self.rfind('/') + 1);
+  std::string found;
+  int count = 0;
+  while (!words.empty() && count < kFrames) {
+    const std::size_t end = std::min(words.find_first_of(" \n"), words.size());
+    const std::string_view word = words.substr(0, end);
+    words.remove_prefix(std::min(end + 1, words.size()));
+    if (!word.starts_with(self) || word.substr(self.size(), 3) != "+0x") continue;
+    found += (count++ == 0 ? "" : " ") + std::string(word);
+  }
+  return found;
+}
+
+}  // namespace reel::harness
+
 #if defined(__SANITIZE_ADDRESS__)
 
 namespace reel::harness {
@@ -10,7 +36,6 @@ void tell_last_words_to(int) {}
 
 #include <dlfcn.h>
 #include <execinfo.h>
-#include <unistd.h>
 
 #include <array>
 #include <csignal>

@@ -106,25 +106,6 @@ const Shared* StepWatch::shared_ = nullptr;
 std::uint64_t StepWatch::seen_ = 0;
 int StepWatch::ticks_ = 0;
 
-// Of last words, the innermost frames of this program: its libraries' are how it died, and callers are how it came there.
-std::string innermost(std::string_view words) {
-  constexpr int kFrames = 2;
-  char path[4096];
-  const ssize_t length = readlink("/proc/self/exe", path, sizeof path);
-  std::string_view self(path, length > 0 ? static_cast<std::size_t>(length) : 0);
-  self.remove_prefix(self.rfind('/') == std::string_view::npos ? 0 : self.rfind('/') + 1);
-  std::string found;
-  int count = 0;
-  while (!words.empty() && count < kFrames) {
-    const std::size_t end = std::min(words.find_first_of(" \n"), words.size());
-    const std::string_view word = words.substr(0, end);
-    words.remove_prefix(std::min(end + 1, words.size()));
-    if (!word.starts_with(self) || word.substr(self.size(), 3) != "+0x") continue;
-    found += (count++ == 0 ? "" : " ") + std::string(word);
-  }
-  return found;
-}
-
 class Writer {
  public:
   void number(std::uint64_t value) {
@@ -319,7 +300,7 @@ TrialOutcome outcome_of_end(const Child& child, int status) {
     outcome.end = TrialEnd::crashed;
     const std::size_t words = child.bytes.rfind(kLastWords);
     const std::string where =
-        words == std::string::npos ? "" : innermost(std::string_view(child.bytes).substr(words));
+        words == std::string::npos ? "" : place_of_death(std::string_view(child.bytes).substr(words));
     outcome.failure = death_of(status);
     if (!where.empty()) outcome.failure.text += kDiedAt + where;
   }
