@@ -30,6 +30,7 @@ struct ExploreCommand {
   std::uint64_t memory = 6;
   std::string trace = kCounterexample;
   bool json = false;
+  bool liveness = false;
   bool ladder = false;
 
   Exit run() const;
@@ -53,6 +54,7 @@ explorer::Exploration ExploreCommand::search(double& seconds) const {
   bool large = false;  // it lasts long enough to be shown
   explorer::Limits limits;
   limits.bytes_max = memory << 30;
+  limits.liveness = liveness;
   limits.go_on = [&](const explorer::Progress& progress) {
     const double now = seconds_since(start);
     if (now - shown >= 1) {
@@ -91,7 +93,7 @@ std::string bounds_in_words(const explorer::Bounds& bounds) {
 
 // No more than what was done.
 std::string ExploreCommand::claim(const explorer::Exploration& found) const {
-  const std::string within = bounds_in_words(bounds);
+  const std::string within = bounds_in_words(bounds) + (liveness ? "; with healing after each" : "");
   switch (found.end) {
     case explorer::End::exhausted: return "exhausted: every interleaving of " + within;
     case explorer::End::violated: return "violated, within " + within;
@@ -128,6 +130,7 @@ void ExploreCommand::print_json(const explorer::Exploration& found, double secon
       {"replicas", found.replicas},
       {"messages", found.messages},
       {"core_moves", found.moves},
+      {"healings", found.healings},
       {"stale_heeded", found.stale_heeded}};
   object["bounds"] = bounds.to_map();
   object["claim"] = claim(found);
@@ -145,6 +148,7 @@ void ExploreCommand::print(const explorer::Exploration& found, double seconds) c
       found.progress.states, found.progress.transitions, found.progress.depth, found.replicas, found.messages,
       found.moves, seconds, static_cast<double>(found.progress.states) / std::max(seconds, 1e-3),
       found.progress.bytes >> 20);
+  if (liveness) fmt::print("{} different majorities were healed\n", found.healings);
   if (found.stale_heeded) fmt::print("a message that its receiver is past for good is heeded\n");
   if (found.violation) {
     const PlayedCounterexample played = play({bounds, found.acts});
@@ -222,7 +226,7 @@ void add_explore(CLI::App& app, Run& run) {
       "         reel explore --nodes 2 --in-flight 2 --duplicates 1 --heartbeats 1\n"
       "         reel explore --entries 1 --reads 1 --heartbeats 1 --minutes 5\n"
       "         reel explore --entries 0 --crashes 1 --rots 1\n"
-      "         reel explore --entries 0 --snapshots 1 --heartbeats 1\n"
+      "         reel explore --entries 0 --snapshots 1 --heartbeats 1 --liveness\n"
       "         reel explore --nodes 2 --slow-disks 2 --crashes 0 --power-losses 1 --torn 2\n"
       "         reel explore --entries 2 --crashes 1 --ladder\n"
       "Exit status 1 if a rule is broken; then a way there is printed, and written as a trace: the shortest, "
@@ -255,6 +259,8 @@ void add_explore(CLI::App& app, Run& run) {
   bound("--torn", bounds.torn, "crashes that keep entries whose bodies never became whole (of slow disks)");
   bound("--pre-campaigns", bounds.pre_campaigns,
         "pre-votes are messages, and so many pre-campaigns begin; 0: they are granted whenever wanted");
+  command->add_flag("--liveness", state->liveness,
+                    "from each state every majority must come to one leader and one log; much slower");
   command->add_option("--minutes", state->minutes, "stop after this long")->capture_default_str();
   command->add_option("--memory", state->memory, "GiB for states")->capture_default_str();
   command->add_option("--trace", state->trace, "where a counterexample goes")->capture_default_str();

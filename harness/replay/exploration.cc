@@ -41,12 +41,15 @@ std::string done_by(const explorer::Move& move) {
       return fmt::format(
           "crashes and restarts; of what was unfinished {} journal writes and {} hard states are there{}{}",
           move.appends, move.saves, move.mark ? ", its commit index, too" : "",
-          move.torn == 0 ? "" : fmt::format("; the last {} bodies are not whole", move.torn));
+          move.torn == 0      ? ""
+          : move.appends == 0 ? "; its rotten last body seems torn"
+                              : fmt::format("; the last {} bodies are not whole", move.torn));
     case explorer::MoveKind::rot:
       return fmt::format("cannot read the body of entry {} any more", move.number);
     case explorer::MoveKind::repair: return fmt::format("gets the body of entry {} back", move.number);
     case explorer::MoveKind::compact: return "puts what is committed into a snapshot and forgets its log";
     case explorer::MoveKind::wipe: return "loses its disk, and boots on one that was made anew";
+    case explorer::MoveKind::transfer: return fmt::format("is told to hand over to node {}", move.number);
     case explorer::MoveKind::receive: break;
   }
   return "";
@@ -67,6 +70,9 @@ std::string log_of(const raft::Core& core) {
 
 std::string line_of(const explorer::Act& act, const explorer::Playback& playback,
                     const explorer::Playback::Done& done) {
+  if (act.kind == explorer::ActKind::heal)
+    return to_text(act) +
+           ": what is in flight is lost, nothing else goes wrong for these nodes, and all others are silent";
   const std::uint64_t node = act.node.value;
   std::string what;
   if (act.kind == explorer::ActKind::move) {

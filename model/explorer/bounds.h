@@ -36,6 +36,7 @@ struct Bounds {
   std::uint32_t step_downs = 0;  // leaders that lose their quorum (CheckQuorum)
   // Bodies of entries that were durable and cannot be read any more; and crashes that keep entries whose bodies never became
   // whole (needs slow disks). With either of them a damaged body may come back at any time, as if somebody had brought it.
+  // With one rot, such a crash may instead take a rotten last entry for torn (Replica::may_seem_torn).
   std::uint32_t rots = 0;
   std::uint32_t torn = 0;
   // Logs that are compacted, each up to what is committed and durable then. Who needs what a leader forgot gets its snapshot.

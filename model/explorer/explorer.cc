@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "io/ports/assert.h"
+#include "model/explorer/dead_ends.h"
 #include "model/explorer/lasting_search.h"
 #include "model/explorer/visited.h"
 #include "model/explorer/world.h"
@@ -107,6 +108,7 @@ class Search {
         limits_(limits),
         steps_(bounds, limits.shapes != nullptr),
         successors_(bounds, reductions, steps_),
+        dead_ends_(bounds, steps_, successors_.histories()),
         frontier_(bounds),
         remembers_(remembers) {}
 
@@ -126,6 +128,7 @@ class Search {
   Limits limits_;
   Steps steps_;
   Successors successors_;
+  DeadEnds dead_ends_;
   Visited visited_;
   Frontier frontier_;
   bool remembers_;
@@ -133,6 +136,7 @@ class Search {
   std::vector<Successor> found_;
   std::optional<model::Violation> violation_;
   Origin broken_;
+  std::optional<Act> healing_;  // that broke it instead of a successor
   std::uint64_t expanded_ = 0;
   std::uint64_t transitions_ = 0;
   std::uint32_t depth_ = 0;
@@ -147,6 +151,12 @@ bool Search::visit(const World& world, std::uint64_t fingerprint) {
 
 // Fingerprints first, so that the memory is on its way when it is asked.
 void Search::expand(const World& world) {
+  if (auto dead = limits_.liveness ? dead_ends_.find(world.nodes, world.history) : std::nullopt) {
+    violation_ = std::move(dead->violation);
+    broken_.parent = static_cast<std::uint32_t>(expanded_);
+    healing_ = dead->healing;
+    return;
+  }
   successors_.of(world, found_);
   transitions_ += found_.size();
   for (const Successor& successor : found_) visited_.prefetch(successor.fingerprint);
@@ -163,7 +173,7 @@ void Search::expand(const World& world) {
 }
 
 std::uint64_t Search::bytes() const {
-  return visited_.bytes() + frontier_.bytes() + steps_.bytes() + successors_.bytes() +
+  return visited_.bytes() + frontier_.bytes() + steps_.bytes() + successors_.bytes() + dead_ends_.bytes() +
          origins_.capacity() * sizeof(Origin);
 }
 
@@ -203,6 +213,7 @@ Exploration Search::run() {
   done.replicas = steps_.replicas();
   done.messages = steps_.messages();
   done.moves = steps_.transitions();
+  done.healings = dead_ends_.healings();
   done.violation = violation_;
   return done;
 }
@@ -221,7 +232,8 @@ void Search::add_acts(const Choice& choice, std::vector<Act>& acts) const {
 
 // The successors of a state come in the same order each time, so their places are the path.
 std::vector<Act> Search::path() {
-  std::vector<std::uint32_t> places{broken_.successor};
+  std::vector<std::uint32_t> places;
+  if (!healing_) places.push_back(broken_.successor);
   for (std::uint32_t state = broken_.parent; state != 0; state = origins_[state].parent)
     places.push_back(origins_[state].successor);
   std::reverse(places.begin(), places.end());
@@ -233,6 +245,7 @@ std::vector<Act> Search::path() {
     add_acts(found_[place].choice, acts);
     world = found_[place].world;
   }
+  if (healing_) acts.push_back(*healing_);
   return acts;
 }
 

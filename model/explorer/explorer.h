@@ -23,8 +23,8 @@
 // explorer_test.cc holds each against searches without it: the same sets of nodes' states are reached (or, where
 // lasting_search.h says so, of all that the judge looks at), and the same violations. What was left out on purpose is said by Bounds: reordering, loss and crashes are as free as they say there;
 // membership changes, transfers of leadership and the notice timer (what it sends a heartbeat sends, too) are not explored. Of
-// damage there are bodies that rot and bodies that a crash tears (Bounds::rots, torn), not identities, hard states or whole
-// disks; a damaged body may come back at any time, which is more than can happen.
+// damage there are bodies that rot and bodies that a crash tears (Bounds::rots, torn), and disks that are lost, not identities
+// or hard states; a damaged body may come back at any time, which is more than can happen.
 //
 // Fingerprints are 8 bytes and not states (visited.h says what that may miss). The order of exploration depends on nothing
 // but the bounds.
@@ -71,6 +71,8 @@ enum class End : std::uint8_t { exhausted, violated, out_of_memory, stopped };
 struct Limits {
   std::uint64_t bytes_max = std::uint64_t{6} << 30;
   std::uint64_t states_max = UINT64_MAX;
+  // No state may be a dead end, either (dead_ends.h).
+  bool liveness = false;
   // Called now and then; false ends the search.
   std::function<bool(const Progress&)> go_on;
   // For tests: gets a digest of the nodes and the history of every state, without messages, bounds and contact.
@@ -80,7 +82,7 @@ struct Limits {
   // For tests, where messages last: gets Progress::states whenever Progress::depth rises.
   std::vector<std::uint64_t>* states_before_depth = nullptr;
   // For tests: gets the nodes as each power loss leaves them.
-  std::function<void(std::span<const Replica* const>, const History&)> power_lost;
+  std::function<void(std::span<const Replica* const>)> power_lost;
 };
 
 struct Exploration {
@@ -89,6 +91,7 @@ struct Exploration {
   std::uint64_t replicas = 0;  // distinct states of one node
   std::uint64_t messages = 0;  // distinct messages
   std::uint64_t moves = 0;     // that the core was asked to make
+  std::uint64_t healings = 0;  // that were tried for Limits::liveness
   bool stale_heeded =
       false;  // lasting_search.h: what should be stale is not; searched without that reduction
   std::optional<model::Violation> violation;

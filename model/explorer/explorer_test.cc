@@ -422,6 +422,7 @@ TEST(Playback, ActsSurviveBeingWritten) {
     act.move.kind = static_cast<MoveKind>(kind);
     if (act.move.kind == MoveKind::propose || act.move.kind == MoveKind::read) act.move.number = 2;
     if (act.move.kind == MoveKind::rot || act.move.kind == MoveKind::repair) act.move.number = 3;
+    if (act.move.kind == MoveKind::transfer) act.move.number = 1;
     if (act.move.kind == MoveKind::crash) act.move.appends = act.move.torn = 1;
   }
   for (const ActKind kind : {ActKind::deliver, ActKind::deliver_and_keep, ActKind::lose})

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "io/ports/assert.h"
+#include "model/explorer/dead_ends.h"
 #include "model/explorer/known_states.h"
 #include "model/explorer/message_sets.h"
 #include "model/explorer/reactions.h"
@@ -108,7 +109,8 @@ class LastingSearch {
         histories_(steps_),
         sets_(bounds, steps_),
         reactions_(steps_, sets_),
-        known_(sets_) {
+        known_(sets_),
+        dead_ends_(bounds, steps_, histories_) {
     for (std::size_t budget = 0; budget < kBudgets; ++budget)
       most_[budget] = most_of(bounds, static_cast<Budget>(budget));
     // A node without memory begins at term 0 again.
@@ -203,6 +205,7 @@ class LastingSearch {
   MessageSets sets_;
   Reactions reactions_;
   KnownStates known_;
+  DeadEnds dead_ends_;
   std::deque<Waiting> frontier_;
   std::uint64_t left_ = 1;  // of those, at this depth
   std::deque<Waiting> overtakers_;
@@ -213,6 +216,7 @@ class LastingSearch {
   std::uint32_t depth_ = 0;
   std::optional<model::Violation> violation_;
   Origin broken_;
+  std::optional<Act> healing_;         // that broke it instead of a step
   std::vector<Step> fallen_;           // the crashes of a power loss in the making
   SleepSet asleep_;                    // of the state that is being expanded
   std::vector<Successor> successors_;  // likewise; node by node, rising
@@ -305,12 +309,18 @@ void LastingSearch::show_power_lost(const State& state) {
   if (!limits_.power_lost) return;
   std::array<const Replica*, kNodesMax> nodes{};
   for (std::uint32_t node = 0; node < bounds_.nodes; ++node) nodes[node] = &steps_.replica(state.nodes[node]);
-  limits_.power_lost(std::span(nodes.data(), bounds_.nodes), histories_.at(state.history));
+  limits_.power_lost(std::span(nodes.data(), bounds_.nodes));
 }
 
 // ---- steps
 
 void LastingSearch::expand(const State& state, SleepSet asleep) {
+  if (auto dead = limits_.liveness ? dead_ends_.find(state.nodes, state.history) : std::nullopt) {
+    violation_ = std::move(dead->violation);
+    broken_.parent = state.number;
+    healing_ = dead->healing;
+    return;
+  }
   asleep_ = asleep;
   if (has(state, Budget::power_losses)) {
     State next = state;
@@ -436,7 +446,7 @@ void for_each_crash(const ReplicaInfo& info, bool tears, const Visit& visit) {
   for (std::uint32_t appends = 0; appends <= info.appends; ++appends) {
     for (std::uint32_t saves = 0; saves <= info.saves; ++saves) {
       for (std::uint32_t mark = 0; mark <= (info.may_mark ? 1u : 0u); ++mark) {
-        for (std::uint32_t torn = 0; torn <= (tears ? std::min(appends, kTornMax) : 0u); ++torn)
+        for (std::uint32_t torn = 0; torn <= (tears ? info.torn_max(appends) : 0u); ++torn)
           visit(Steps::crash(appends, saves, mark != 0, torn), torn > 0);
       }
     }
@@ -729,7 +739,8 @@ bool LastingSearch::is_heeded(ReplicaNumber number, FlightNumber flight_number) 
 
 std::uint64_t LastingSearch::bytes() const {
   return steps_.bytes() + histories_.bytes() + sets_.bytes() + reactions_.bytes() + known_.bytes() +
-         first_twins_.bytes() + waiting() * sizeof(Waiting) + origins_.size() * sizeof(Origin);
+         dead_ends_.bytes() + first_twins_.bytes() + waiting() * sizeof(Waiting) +
+         origins_.size() * sizeof(Origin);
 }
 
 Progress LastingSearch::progress() const { return {states_, transitions_, depth_, waiting(), bytes()}; }
@@ -781,6 +792,7 @@ Exploration LastingSearch::run() {
   done.replicas = steps_.replicas();
   done.messages = steps_.messages();
   done.moves = steps_.transitions();
+  done.healings = dead_ends_.healings();
   done.stale_heeded = heeded_;
   done.violation = violation_;
   if (violation_) done.acts = path();
@@ -788,7 +800,8 @@ Exploration LastingSearch::run() {
 }
 
 std::vector<Act> LastingSearch::path() {
-  std::vector<Step> taken{broken_.step};
+  std::vector<Step> taken;
+  if (!healing_) taken.push_back(broken_.step);
   for (std::uint32_t at = broken_.parent; at != 0; at = origins_[at].parent)
     taken.push_back(origins_[at].step);
   std::reverse(taken.begin(), taken.end());
@@ -802,6 +815,7 @@ std::vector<Act> LastingSearch::path() {
     if (!step(state, one)) break;
   }
   told_ = nullptr;
+  if (healing_) acts.push_back(*healing_);
   return shortened(bounds_, acts);
 }
 

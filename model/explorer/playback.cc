@@ -11,11 +11,13 @@ namespace reel::explorer {
 namespace {
 
 constexpr std::array<const char*, kMoveKindMax + 1> kMoveNames{
-    "",        "receive",       "campaign", "heartbeat", "lose-quorum", "forget-leader", "propose", "read",
-    "durable", "durable-state", "crash",    "rot",       "repair",      "compact",       "wipe"};
+    "",        "receive", "campaign", "heartbeat",     "lose-quorum", "forget-leader",
+    "propose", "read",    "durable",  "durable-state", "crash",       "rot",
+    "repair",  "compact", "wipe",     "transfer"};
 constexpr const char* kDeliver = "deliver";
 constexpr const char* kKeep = "deliver-and-keep";
 constexpr const char* kLose = "lose";
+constexpr const char* kHeal = "heal";
 
 // Words of a line, one after the other.
 class Words {
@@ -49,10 +51,23 @@ std::optional<MoveKind> kind_of(std::string_view name) {
 
 bool is_numbered(MoveKind kind) {
   return kind == MoveKind::propose || kind == MoveKind::read || kind == MoveKind::rot ||
-         kind == MoveKind::repair;
+         kind == MoveKind::repair || kind == MoveKind::transfer;
+}
+
+// In rising order.
+bool parse_healed(Words& words, Act& act) {
+  act.healed.set(act.node.value - 1);
+  for (std::uint64_t last = act.node.value; !words.done();) {
+    const auto next = number(words.next(), kNodesMax);
+    if (!next || *next <= last) return false;
+    last = *next;
+    act.healed.set(last - 1);
+  }
+  return true;
 }
 
 bool parse_details(Words& words, Act& act) {
+  if (act.kind == ActKind::heal) return parse_healed(words, act);
   if (act.kind != ActKind::move) {
     const auto from = number(words.next(), kNodesMax);
     const auto digest = number(words.next(), UINT64_MAX, 16);
@@ -88,6 +103,13 @@ std::uint64_t digest_of(const PeerMessage& message) {
 }
 
 std::string to_text(const Act& act) {
+  if (act.kind == ActKind::heal) {
+    std::string text = kHeal;
+    for (std::size_t place = 0; place < kNodesMax; ++place) {
+      if (act.healed[place]) text += " " + std::to_string(place + 1);
+    }
+    return text;
+  }
   const std::string node = " " + std::to_string(act.node.value);
   if (act.kind != ActKind::move) {
     const char* const verb = act.kind == ActKind::deliver ? kDeliver
@@ -115,15 +137,16 @@ std::expected<Act, std::string> parse_act(std::string_view text) {
     act.kind = ActKind::deliver_and_keep;
   } else if (verb == kLose) {
     act.kind = ActKind::lose;
+  } else if (verb == kHeal) {
+    act.kind = ActKind::heal;
   } else if (kind) {
     act.move.kind = *kind;
   } else {
     return std::unexpected("'" + std::string(text.substr(0, 80)) + "' is no act of an exploration");
   }
-  const auto node = number(words.next(), kNodesMax);
-  if (!node || *node == 0 || !parse_details(words, act) || !words.done())
+  act.node = NodeId(number(words.next(), kNodesMax).value_or(0));
+  if (act.node == NodeId() || !parse_details(words, act) || !words.done())
     return std::unexpected("'" + std::string(text.substr(0, 80)) + "' is no complete act of an exploration");
-  act.node = NodeId(*node);
   return act;
 }
 
@@ -136,7 +159,8 @@ Playback::Playback(const Bounds& bounds) : bounds_(bounds) {
 std::expected<Playback::Done, std::string> Playback::play(const Act& act) {
   Done done;
   if (violation_) return done;
-  if (act.node.value > replicas_.size() || act.from.value > replicas_.size())
+  if (act.node.value > replicas_.size() || act.from.value > replicas_.size() ||
+      (act.healed >> replicas_.size()).any())
     return std::unexpected("there is no such node");
   if (act.kind == ActKind::move) {
     if (!replicas_[act.node.value - 1].allows(act.move, bounds_))
@@ -147,6 +171,11 @@ std::expected<Playback::Done, std::string> Playback::play(const Act& act) {
         return std::unexpected("that is more than clients propose within its bounds");
     }
     move(act.node, act.move, done);
+  } else if (act.kind == ActKind::heal) {
+    if (act.healed.count() <= replicas_.size() / 2) return std::unexpected("they are no majority");
+    std::vector<const Replica*> nodes(replicas_.size());
+    std::ranges::transform(replicas_, nodes.begin(), [](const Replica& each) { return &each; });
+    violation_ = judge_liveness(bounds_, nodes, act.healed, history_);
   } else {
     const auto at = std::find_if(flights_.begin(), flights_.end(), [&](const Flight& flight) {
       return flight.from == act.from && flight.to == act.node && digest_of(flight.message) == act.digest;

@@ -11,12 +11,14 @@
 
 #include "model/explorer/bounds.h"
 #include "model/explorer/judge.h"
+#include "model/explorer/liveness.h"
 #include "model/explorer/replica.h"
 #include "model/violation.h"
 
 namespace reel::explorer {
 
-enum class ActKind : std::uint8_t { move, deliver, deliver_and_keep, lose };
+// heal: what would come of it if some were left to themselves now (liveness.h); it changes no node.
+enum class ActKind : std::uint8_t { move, deliver, deliver_and_keep, lose, heal };
 
 // One thing that happens. Messages are named by their digest: a link may carry several.
 struct Act {
@@ -25,11 +27,12 @@ struct Act {
   Move move;    // its message is never set; of deliveries nothing is
   NodeId from;
   std::uint64_t digest = 0;
+  NodeSet healed{};  // `node` is the first of them
 };
 
 [[nodiscard]] std::uint64_t digest_of(const PeerMessage& message);
 
-// As it stands in a trace: "deliver 2 from 1 1f00…", "campaign 3", "crash 1 appends 1 saves 0 mark 0".
+// As it stands in a trace: "deliver 2 1 1f00…", "campaign 3", "crash 1 1 0 0 0", "heal 1 3".
 [[nodiscard]] std::string to_text(const Act& act);
 [[nodiscard]] std::expected<Act, std::string> parse_act(std::string_view text);
 

@@ -135,7 +135,7 @@ Replica::Replica(const Bounds& bounds, NodeId self) : self_(self) {
   REEL_CHECK(outcome.sent.empty() && saves_.empty());
 }
 
-void Replica::boot(const Bounds& bounds, Outcome& outcome) {
+void Replica::boot(const Bounds& bounds, Outcome& outcome, bool seems_torn) {
   raft::Options options;
   options.self = self_;
   options.group = kGroup;
@@ -147,7 +147,9 @@ void Replica::boot(const Bounds& bounds, Outcome& outcome) {
   if (disk_base_ > Index()) recovered.base = covered().back().id();
   recovered.log.assign(disk_log_.begin() + static_cast<std::ptrdiff_t>(disk_base_.value), disk_log_.end());
   recovered.faults = disk_faults_;
+  if (seems_torn) recovered.faults.back().undecided = true;
   timers_ = {};
+  open_reads_ = 0;
   append_durable_ = {};
   hard_state_durable_ = {};
   core_.emplace(options, std::move(recovered));
@@ -169,6 +171,7 @@ bool Replica::allows(const Move& move, const Bounds& bounds) const {
     case MoveKind::forget_leader: return timer(raft::Timer::contact);
     case MoveKind::propose: return leads;
     case MoveKind::read: return leads;
+    case MoveKind::transfer: return leads && core_->term().value < bounds.terms;
     case MoveKind::append_durable: return !appends_.empty();
     case MoveKind::hard_state_durable: return !saves_.empty();
     case MoveKind::rot: return may_rot(Index(move.number));
@@ -201,7 +204,10 @@ Replica::Outcome Replica::step(const Move& move, const Bounds& bounds) {
       break;
     case MoveKind::forget_leader: fire(raft::Timer::contact); break;
     case MoveKind::propose: give(proposal(move.number), outcome); break;
-    case MoveKind::read: give(raft::Read{move.number}, outcome); break;
+    case MoveKind::read:
+      ++open_reads_;
+      give(raft::Read{move.number}, outcome);
+      break;
     case MoveKind::append_durable: complete_append(outcome); break;
     case MoveKind::hard_state_durable: complete_save(outcome); break;
     case MoveKind::crash: crash(move, bounds, outcome); break;
@@ -209,6 +215,7 @@ Replica::Outcome Replica::step(const Move& move, const Bounds& bounds) {
     case MoveKind::repair: repair(Index(move.number), outcome); break;
     case MoveKind::compact: compact(outcome); break;
     case MoveKind::wipe: wipe(bounds, outcome); break;
+    case MoveKind::transfer: give(raft::Transfer{NodeId(move.number)}, outcome); break;
   }
   if (self_.value > bounds.slow_disks) {
     while (!appends_.empty() || !saves_.empty())
@@ -241,7 +248,13 @@ void Replica::complete_save(Outcome& outcome) {
   const raft::SaveHardState done = saves_.front();
   saves_.erase(saves_.begin());
   disk_hard_ = done.state;
-  if (!disk_hard_.forgot) lost_.clear();
+  if (!disk_hard_.forgot && !lost_.empty()) {
+    // Only the leader of a later term is sure to have all that was committed with the lost disk's help.
+    if (core_->term_at(core_->commit()) <= lost_.back().term)
+      outcome.violation = "counts again, and knows of no commit in a later term than the log that it lost";
+    outcome.truncated = true;
+    lost_.clear();
+  }
   hard_state_durable_ = done.ticket;
   give(raft::HardStateDurable{done.ticket}, outcome);
 }
@@ -285,7 +298,7 @@ void Replica::crash(const Move& move, const Bounds& bounds, Outcome& outcome) {
                         " entries and lost " + std::to_string(length - disk_log_.size());
     disk_commit_ = Index(disk_log_.size());
   }
-  boot(bounds, outcome);
+  boot(bounds, outcome, move.appends == 0 && move.torn > 0 && may_seem_torn(bounds));
 }
 
 void Replica::wipe(const Bounds& bounds, Outcome& outcome) {
@@ -325,6 +338,12 @@ void Replica::tear(std::size_t entries) {
 bool Replica::may_rot(Index index) const {
   return index > disk_base_ && index <= core_->durable_index() && index.value <= disk_kept() &&
          core_->fault_at(index) == nullptr;
+}
+
+bool Replica::may_seem_torn(const Bounds& bounds) const {
+  const Index last(disk_log_.size());
+  return bounds.rots == 1 && bounds.nodes > 1 && last > disk_commit_ && !disk_faults_.empty() &&
+         disk_faults_.back() == raft::Fault{last, false};
 }
 
 void Replica::damage(Index index, Outcome& outcome) {
@@ -397,6 +416,9 @@ void Replica::perform(raft::Output& out, Outcome& outcome) {
       if (role->role == Role::leader) outcome.became_leader = true;
     } else if (auto* ready = std::get_if<raft::ReadReady>(&effect)) {
       outcome.ready.push_back(*ready);
+      --open_reads_;
+    } else if (std::holds_alternative<raft::ReadRefused>(effect)) {
+      --open_reads_;
     }
   }
 }
@@ -452,6 +474,7 @@ void Replica::judge(Outcome& outcome) {
   if (!wrong) wrong = raft::check_since(before_, *core_);
   if (!wrong) wrong = judge_timers();
   if (!wrong) wrong = judge_disk();
+  if (!wrong) wrong = judge_answers(outcome);
   if (wrong && outcome.violation.empty()) outcome.violation = *wrong;
   before_ = raft::remember(*core_);
 }
@@ -474,6 +497,20 @@ std::optional<std::string> Replica::judge_disk() const {
   if (durable > disk_kept()) return "calls durable what an unfinished write will cut";
   if (durable > 0 && disk_log_[durable - 1].id() != EntryId{core_->term_at(Index(durable)), Index(durable)})
     return "calls durable another entry than the disk holds";
+  for (const raft::Fault& fault : disk_faults_) {
+    if (fault.index.value <= disk_kept() && core_->fault_at(fault.index) == nullptr)
+      return "takes a body for whole that is not";
+  }
+  return {};
+}
+
+// Who says what it holds promises to take nothing of an older term. To see a broken promise do harm takes more nodes than a search can.
+std::optional<std::string> Replica::judge_answers(const Outcome& outcome) const {
+  for (const Sent& sent : outcome.sent) {
+    const auto* reply = std::get_if<VoteReply>(&sent.message.body);
+    if (reply != nullptr && !reply->answers.empty() && disk_hard_.term < sent.message.term)
+      return "says what it holds in a term that is not durable";
+  }
   return {};
 }
 
@@ -488,7 +525,7 @@ void Replica::put_words(std::span<const NodeId> names, const raft::Ignored& igno
   const raft::NormalForm form(names, unfinished, ignored);
   form.put(*core_, words);
   words.insert(words.end(), {disk_hard_.term.value, form.name_of(disk_hard_.vote).value, disk_hard_.forgot,
-                             disk_commit_.value, disk_base_.value, disk_log_.size()});
+                             disk_commit_.value, disk_base_.value, open_reads_, disk_log_.size()});
   for (const EntryIdentity& entry : disk_log_) put_identity(entry, words);
   words.push_back(lost_.size());
   for (const EntryIdentity& entry : lost_) put_identity(entry, words);

@@ -40,14 +40,15 @@ enum class MoveKind : std::uint8_t {
   append_durable,  // the oldest unfinished journal operation is done
   hard_state_durable,
   // `appends` and `saves` of the unfinished operations survive, the bodies of the last `torn` entries of these are not whole;
-  // `mark`: the commit index was persisted
+  // `mark`: the commit index was persisted. `torn` without `appends`: see Replica::may_seem_torn
   crash,
-  rot,      // `number`: the index of a durable entry, whose body cannot be read any more
-  repair,   // `number`: the index of a damaged entry, whose body was brought back
-  compact,  // everything committed and durable goes into a snapshot
-  wipe,     // the disk is lost, and the node boots on one that was made anew
+  rot,       // `number`: the index of a durable entry, whose body cannot be read any more
+  repair,    // `number`: the index of a damaged entry, whose body was brought back
+  compact,   // everything committed and durable goes into a snapshot
+  wipe,      // the disk is lost, and the node boots on one that was made anew
+  transfer,  // `number`: who is to lead; no search makes this move, but liveness.h does
 };
-inline constexpr std::uint8_t kMoveKindMax = static_cast<std::uint8_t>(MoveKind::wipe);
+inline constexpr std::uint8_t kMoveKindMax = static_cast<std::uint8_t>(MoveKind::transfer);
 inline constexpr std::uint32_t kTornMax = 2;
 
 struct Move {
@@ -103,6 +104,11 @@ class Replica {
   std::size_t unfinished_saves() const { return saves_.size(); }
   // Its entry is on the disk for good, and whole.
   bool may_rot(Index index) const;
+  // Its last entry has rotted, and nothing behind it says that it was ever whole: a restart may take it for torn. Of two such copies,
+  // or the only one, nothing is promised (recovery.md §4.6).
+  bool may_seem_torn(const Bounds& bounds) const;
+  // Of this life: neither answered nor refused.
+  std::uint32_t open_reads() const { return open_reads_; }
   // A crash may find the commit index persisted higher than a former one did.
   bool may_mark() const { return std::min(core_->commit(), core_->durable_index()) > disk_commit_; }
 
@@ -111,7 +117,7 @@ class Replica {
                  std::vector<std::uint64_t>& words) const;
 
  private:
-  void boot(const Bounds& bounds, Outcome& outcome);
+  void boot(const Bounds& bounds, Outcome& outcome, bool seems_torn = false);
   void crash(const Move& move, const Bounds& bounds, Outcome& outcome);
   void give(const raft::Input& input, Outcome& outcome);
   void put_on_disk(const raft::AppendToLog& operation);
@@ -132,6 +138,7 @@ class Replica {
   void judge(Outcome& outcome);
   std::optional<std::string> judge_timers() const;
   std::optional<std::string> judge_disk() const;
+  std::optional<std::string> judge_answers(const Outcome& outcome) const;
   bool timer(raft::Timer timer) const { return timers_[static_cast<std::size_t>(timer)]; }
 
   NodeId self_;
@@ -149,6 +156,7 @@ class Replica {
   std::vector<raft::Outgoing> held_;        // wait for a ticket
   Ticket append_durable_;
   Ticket hard_state_durable_;
+  std::uint32_t open_reads_ = 0;
   raft::Remembered before_;
 };
 

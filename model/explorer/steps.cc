@@ -100,6 +100,7 @@ ReplicaInfo Steps::info_of(const Replica& replica) const {
   compact.kind = MoveKind::compact;
   info.may_compact = replica.allows(compact, bounds_);
   info.may_mark = replica.may_mark();
+  info.may_seem_torn = replica.may_seem_torn(bounds_);
   for (std::uint32_t index = 1; index <= info.facts.length; ++index) {
     const bool damaged = replica.core().fault_at(Index(index)) != nullptr;
     info.damaged |= static_cast<std::uint16_t>((damaged ? 1u : 0u) << index);

@@ -7,6 +7,7 @@
 // move that was made.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <memory>
@@ -43,9 +44,14 @@ struct ReplicaInfo {
   std::uint8_t appends = 0;     // unfinished
   std::uint8_t saves = 0;
   bool may_compact = false;
-  bool may_mark = false;      // a crash may find its commit index persisted higher than before
+  bool may_mark = false;  // a crash may find its commit index persisted higher than before
+  bool may_seem_torn = false;
   std::uint16_t damaged = 0;  // a bit for each index
   std::uint16_t may_rots = 0;
+  // Of a crash that so many of the unfinished appends survive.
+  std::uint32_t torn_max(std::uint32_t surviving) const {
+    return surviving == 0 && may_seem_torn ? 1 : std::min(surviving, kTornMax);
+  }
   bool is_damaged(std::uint32_t index) const { return (damaged >> index & 1) != 0; }
   bool may_rot(std::uint32_t index) const { return (may_rots >> index & 1) != 0; }
   bool may(MoveKind kind) const { return (moves >> (static_cast<unsigned>(kind) - 2) & 1) != 0; }

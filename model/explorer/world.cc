@@ -249,7 +249,7 @@ void Successors::crashes_of(std::uint32_t node, const ReplicaInfo& info) {
   for (std::uint32_t appends = 0; appends <= info.appends; ++appends) {
     for (std::uint32_t saves = 0; saves <= info.saves; ++saves) {
       for (std::uint32_t mark = 0; mark <= (info.may_mark ? 1u : 0u); ++mark) {
-        for (std::uint32_t torn = 0; torn <= (has(Budget::torn) ? std::min(appends, kTornMax) : 0u); ++torn) {
+        for (std::uint32_t torn = 0; torn <= (has(Budget::torn) ? info.torn_max(appends) : 0u); ++torn) {
           Draft draft{*world_, {}, sums_};
           spend(draft, Budget::crashes);
           if (torn > 0) spend(draft, Budget::torn);

@@ -108,6 +108,7 @@ class Successors {
   // Fills `out` with everything that one step can lead to; ends with the first violation.
   void of(const World& world, std::vector<Successor>& out);
   const model::Violation& violation(std::uint32_t place) const { return violations_[place]; }
+  const Histories& histories() const { return histories_; }
   std::size_t bytes() const { return histories_.bytes(); }
 
  private:

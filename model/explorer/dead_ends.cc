@@ -1,0 +1,30 @@
+#include "model/explorer/dead_ends.h"
+
+#include <bit>
+
+#include "model/explorer/liveness.h"
+#include "node/raft/quorum.h"
+
+namespace reel::explorer {
+
+std::optional<DeadEnd> DeadEnds::find(const std::array<ReplicaNumber, kNodesMax>& nodes,
+                                      std::uint32_t history) {
+  for (std::uint32_t bits = (1u << bounds_.nodes) - 1; bits > 0; --bits) {
+    const NodeSet healed(bits);
+    if (healed.count() != bounds_.nodes && healed.count() != raft::majority(bounds_.nodes)) continue;
+    std::array<const Replica*, kNodesMax> replicas{};
+    std::uint64_t key = histories_.digests(history)[0];
+    for (std::uint32_t node = 0; node < bounds_.nodes; ++node) {
+      replicas[node] = &steps_.replica(nodes[node]);
+      if (healed[node]) key = mixed(key + nodes[node]);
+    }
+    if (!tried_.insert(key)) continue;
+    auto wrong =
+        judge_liveness(bounds_, std::span(replicas).first(bounds_.nodes), healed, histories_.at(history));
+    const NodeId first(static_cast<std::uint64_t>(std::countr_zero(bits)) + 1);
+    if (wrong) return DeadEnd{*std::move(wrong), {ActKind::heal, first, {}, {}, 0, healed}};
+  }
+  return std::nullopt;
+}
+
+}  // namespace reel::explorer
