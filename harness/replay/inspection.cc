@@ -54,9 +54,10 @@ std::expected<Moment, std::string> parse_moment(std::string_view text) {
       "' is no moment of a run: give a time such as 12.3s or 450ms, or a number of events");
 }
 
-bool is_reached(const Moment& moment, const sim::World& world) {
+bool is_reached(const Moment& moment, const Simulation& simulation) {
+  const sim::World& world = simulation.world();
   if (moment.events) return world.events() >= *moment.events;
-  return world.events() > 0 && world.next_time() > moment.time;  // before the first boot nothing waits
+  return world.events() > 0 && simulation.next_time() > moment.time;  // before the first boot nothing waits
 }
 
 std::optional<NodeId> machine_by_name(std::string_view name) {
@@ -76,8 +77,8 @@ std::optional<NodeId> machine_by_name(std::string_view name) {
 
 std::optional<NodeId> machine_by_name(const Simulation& simulation, std::string_view name) {
   const std::optional<NodeId> id = machine_by_name(name);
-  for (const auto* machines : {&simulation.replicas(), &simulation.clients()}) {
-    if (std::find(machines->begin(), machines->end(), id) != machines->end()) return id;
+  for (const sim::MachineRole role : {sim::MachineRole::node, sim::MachineRole::client}) {
+    if (id && std::ranges::count(simulation.world().machines(role), *id) > 0) return id;
   }
   return std::nullopt;
 }
@@ -228,7 +229,7 @@ void Narrator::on_event(const sim::EventRecord& record) {
   text_ = std::move(step_);
   step_.clear();
   const Traffic::Exchange& exchange = simulation_.traffic().last_exchange();
-  if (std::exchange(exchanges_, exchange.number) != exchange.number) {
+  if (exchange.event == number_) {
     text_ = "from " + name_of(exchange.call.to) + ", to \"" + describe(exchange.call.body) +
             "\": " + (exchange.reply ? describe(*exchange.reply) : "no answer");
   }

@@ -19,7 +19,7 @@ struct Moment {
 // "12.3s", "450ms", "70us" or "5ns" into the run, or a number of events; the error is a sentence.
 [[nodiscard]] std::expected<Moment, std::string> parse_moment(std::string_view text);
 // Nothing of the run is missing before the moment: the next event would be beyond it.
-[[nodiscard]] bool is_reached(const Moment& moment, const sim::World& world);
+[[nodiscard]] bool is_reached(const Moment& moment, const Simulation& simulation);
 
 // "node2", "node 2", "client101" or a number; nullopt: it is none of these.
 [[nodiscard]] std::optional<NodeId> machine_by_name(std::string_view name);
@@ -54,7 +54,6 @@ class Narrator final : private sim::Observer, private node::StepObserver {
   std::string text_;
   std::string faults_;  // before the last event
   std::string coming_;  // and behind it
-  std::uint64_t exchanges_ = 0;
   bool healed_ = false;
 };
 

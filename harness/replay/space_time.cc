@@ -109,12 +109,10 @@ void SpaceTime::on_event(const sim::EventRecord& record) {
     healed_ = true;
     add_healing();
   }
-  if (sim::is_counted(record.kind)) {
-    const std::uint64_t exchanges = simulation_.traffic().last_exchange().number;
-    ends_with_exchange_ = std::exchange(exchanges_, exchanges) != exchanges;
-  }
   switch (record.kind) {
-    case sim::EventKind::boot: return add(record.machine, "boots", Weight::turn);
+    case sim::EventKind::boot:  // of the harness's own clients it says nothing
+      if (column_of(record.machine) < columns_.size()) add(record.machine, "boots", Weight::turn);
+      return;
     case sim::EventKind::crash: return add(record.machine, "CRASHES", Weight::turn);
     case sim::EventKind::pause: return add(record.machine, "STANDS STILL", Weight::turn);
     case sim::EventKind::resume: return add(record.machine, "goes on", Weight::turn);
@@ -283,7 +281,7 @@ std::vector<std::string> SpaceTime::failure() const {
   std::vector<std::string> lines{time_column(found->time) + "  FAILS: " + found->oracle,
                                  indent + found->text};
   const Traffic::Exchange& last = simulation_.traffic().last_exchange();
-  if (ends_with_exchange_ && last.reply && found->oracle != "liveness") {
+  if (last.event == simulation_.world().events() && last.reply && found->oracle != "liveness") {
     lines.push_back(indent + name_of(last.client) + " had asked: " + describe(last.call.body));
     lines.push_back(indent + name_of(last.call.to) + " has just answered: " + describe(*last.reply));
   }

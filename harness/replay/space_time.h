@@ -60,8 +60,6 @@ class SpaceTime final : private sim::Observer, private node::StepObserver {
   std::vector<Row> rows_;
   std::map<std::tuple<NodeId, GroupId, Term>, std::string>
       held_;  // what a follower has last said that it holds
-  std::uint64_t exchanges_ = 0;
-  bool ends_with_exchange_ = false;  // the last event was one
   bool healed_ = false;
 };
 

@@ -47,7 +47,7 @@ std::expected<void, std::string> play_until(const sim::Trace& trace, const Momen
   std::uint64_t entries = 0;
   std::optional<std::uint64_t> looked_at;
   const auto goes_on = [&] {
-    if (!looked_at && (is_reached(moment, world) || entries >= entries_max)) {
+    if (!looked_at && (is_reached(moment, simulation) || entries >= entries_max)) {
       looked_at = world.events();
       look(simulation);
     }
@@ -194,7 +194,7 @@ class Stepper {
     if (child == 0) {
       Simulation simulation(trial_.options, trial_.overrides, trial_.between);
       simulation.stop_at(moment.time);
-      simulation.between_events([&] { return !is_reached(moment, simulation.world()); });
+      simulation.between_events([&] { return !is_reached(moment, simulation); });
       (void)simulation.run();
       *found = simulation.world().events();
       _exit(0);
@@ -277,7 +277,7 @@ class Forker {
     const Narrator narrator(simulation);
     std::optional<Futures> found;
     const auto goes_on = [&] {
-      if (!tells_ && !found && is_reached(moment, simulation.world())) found = fork_all(simulation, narrator);
+      if (!tells_ && !found && is_reached(moment, simulation)) found = fork_all(simulation, narrator);
       return !found;
     };
     if (goes_on()) {

@@ -80,6 +80,19 @@ TEST(PlayUntil, StopsAtItsMomentOfThatVeryRun) {
   EXPECT_TRUE(play_until(trace, *parse_moment("100"), [](Simulation&) {}).has_value());
 }
 
+// Healing is no entry of the queue: a node that it had stopped was shown running, and its events at a later time.
+TEST(PlayUntil, StopsRightBehindHealing) {
+  const sim::Trace trace = record(harsh_appends(1)).trace;
+  const io::Instant end = Simulation(harsh_appends(1)).storm_end();
+  for (const io::Instant time : {io::Instant{end.ns - 1}, end}) {
+    const auto look = [&](Simulation& simulation) {
+      EXPECT_EQ(simulation.core().empty(), time < end);
+      EXPECT_LE(simulation.world().time(), time);
+    };
+    EXPECT_TRUE(play_until(trace, {std::nullopt, time}, look).has_value());
+  }
+}
+
 // Where a trace has kept no chain, a state could be shown that the recorded run never had.
 TEST(PlayUntil, GoesOnUntilTheTraceVouchesForWhatItShows) {
   sim::Trace trace = record(harsh_appends(1)).trace;

@@ -364,6 +364,10 @@ void Simulation::advance(io::Instant until) {
   world().run_until(until);
 }
 
+io::Instant Simulation::next_time() const {
+  return std::min(world().next_time(), core_.empty() ? storm_end() : settles_until_);
+}
+
 io::Instant Simulation::storm_end() const {
   return io::Instant{kQuietStart.ns} + std::min(shape_.storm, options_.cuts.storm.value_or(shape_.storm));
 }

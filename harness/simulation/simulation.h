@@ -79,10 +79,12 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   const node::Driver* driver(NodeId id) const { return cluster_->driver(id); }
   // Stops the run before it goes beyond this time (time travel); run() then reports what there is.
   void stop_at(io::Instant time) { stop_at_ = time; }
-  // Called after every entry of the world's queue, outside of every host: may look at everything, and fork(2). False: the
-  // run stops here; run() then reports what there is.
+  // Called after every entry of the world's queue and after healing, outside of every host: may look at everything, and fork(2).
+  // False: the run stops here; run() then reports what there is.
   using BetweenEvents = std::function<bool()>;
   void between_events(BetweenEvents function) { between_events_ = std::move(function); }
+  // Between events: when the next thing happens. The harness heals by no entry of the queue.
+  [[nodiscard]] io::Instant next_time() const;
   // What is to be held beside the oracles' own view: hears of every step of every replica. Outlives the run.
   void add_step_observer(node::StepObserver* observer) { cluster_->add_step_observer(observer); }
   void remove_step_observer(node::StepObserver* observer) { cluster_->remove_step_observer(observer); }
@@ -162,7 +164,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
     GroupId group;  // none: all of them
   };
   template <class Predicate>
-  bool advance_while(const Predicate& keep_going, io::Instant limit);
+  bool advance_while(const Predicate& keep_going, io::Duration span);
   void heal_and_settle();
   template <class Visit>
   void for_each_asking_client(const Visit& visit) const;
@@ -228,6 +230,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool group_is_read_ = false;  // a member of the reader group takes part
   bool operator_takes_part_ = false;
   std::optional<io::Instant> stop_at_;
+  io::Instant settles_until_;  // once there is a core
   BetweenEvents between_events_;
   bool stopped_ = false;                // by between_events_
   bool settled_ = false;                // the core answered everything, and agrees

@@ -278,7 +278,7 @@ void Simulation::add_client(NodeId id, sim::HostFactory factory, io::Rights more
   machine.role = sim::MachineRole::client;
   machine.rights = machine.rights | more;
   machine.factory = [this, id, program = std::move(factory)](io::Ports& ports) {
-    return traffic_.tap(id, ports, program);
+    return traffic_.tap(world(), id, ports, program);
   };
   if (shape_.rpc) {
     machine.factory = [this, id, rights = machine.rights,

@@ -24,10 +24,13 @@ bool lacks_in_history(const segments::Archive& archive, GroupId group, Index ent
 
 }  // namespace
 
-// As World::run_while.
+// As World::run_while, for so long after healing.
 template <class Predicate>
-bool Simulation::advance_while(const Predicate& keep_going, io::Instant limit) {
+bool Simulation::advance_while(const Predicate& keep_going, io::Duration span) {
+  settles_until_ = world().time() + span;
+  const io::Instant limit = std::min(settles_until_, stop_at_.value_or(settles_until_));
   if (!between_events_) return world().run_while(keep_going, limit);
+  stopped_ = !between_events_();
   while (!over() && world().next_time() <= limit) {
     if (!keep_going()) return true;
     world().step();
@@ -190,10 +193,8 @@ void Simulation::heal_and_settle() {
   }
   faults_->heal(healed);
   const bool bounded = options_.mode == Mode::bounded;
-  const io::Instant bound = world().time() + (bounded ? kSettleMax * options_.scale : kSettleUnbounded);
-  const io::Instant limit = std::min(bound, stop_at_.value_or(bound));
   const auto waiting = [this] { return !clients_done() || first_laggard(); };
-  bool done = advance_while(waiting, limit);
+  bool done = advance_while(waiting, bounded ? kSettleMax * options_.scale : kSettleUnbounded);
   // A log client insists on its read: it gets no further while only the silent have that history whole.
   const auto reads_what_is_lost = [this](const auto& memory) {
     return memory->answered + memory->lost < memory->operations && !first_laggard() &&
@@ -275,8 +276,7 @@ bool Simulation::widen_core(std::vector<NodeId> healed, const Predicate& waiting
   }
   std::sort(core_.begin(), core_.end());
   faults_->widen(healed);
-  const io::Instant bound = world().time() + kSettleMax * options_.scale;
-  return advance_while(waiting, std::min(bound, stop_at_.value_or(bound)));
+  return advance_while(waiting, kSettleMax * options_.scale);
 }
 
 // For whoever has to find out why nothing moves: who waits, and where every node of the core is. What stands before the first

@@ -8,9 +8,10 @@ namespace {
 // Between a client's program and its ports. A client has no peers, and nobody calls it.
 class TappedClient final : public io::Host, private io::Remote {
  public:
-  TappedClient(NodeId self, io::Ports& ports, const sim::HostFactory& program,
+  TappedClient(const sim::World& world, NodeId self, io::Ports& ports, const sim::HostFactory& program,
                std::vector<Traffic::Call>& open, Traffic::Exchange& last)
-      : self_(self),
+      : world_(world),
+        self_(self),
         remote_(ports.remote),
         open_(open),
         last_(last),
@@ -45,10 +46,11 @@ class TappedClient final : public io::Host, private io::Remote {
   void end(io::CallId id, std::optional<io::Parcel> reply) {
     const auto call = std::ranges::find(open_, id, &Traffic::Call::id);
     if (call == open_.end()) return;
-    last_ = {last_.number + 1, self_, std::move(*call), std::move(reply)};
+    last_ = {world_.events(), self_, std::move(*call), std::move(reply)};
     open_.erase(call);
   }
 
+  const sim::World& world_;
   NodeId self_;
   io::Remote& remote_;
   std::vector<Traffic::Call>& open_;
@@ -59,8 +61,9 @@ class TappedClient final : public io::Host, private io::Remote {
 
 }  // namespace
 
-std::unique_ptr<io::Host> Traffic::tap(NodeId client, io::Ports& ports, const sim::HostFactory& program) {
-  return std::make_unique<TappedClient>(client, ports, program, open_calls_[client], last_exchange_);
+std::unique_ptr<io::Host> Traffic::tap(const sim::World& world, NodeId client, io::Ports& ports,
+                                       const sim::HostFactory& program) {
+  return std::make_unique<TappedClient>(world, client, ports, program, open_calls_[client], last_exchange_);
 }
 
 void Traffic::on_step(const node::Node& node, const io::Now&, const node::Event& event,

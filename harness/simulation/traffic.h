@@ -26,14 +26,14 @@ class Traffic final : public node::StepObserver {
   };
 
   struct Exchange {
-    std::uint64_t number = 0;  // from 1 on; 0: there was none yet
+    std::uint64_t event = 0;  // in which it ended, as World::events() counts; 0: there was none yet
     NodeId client;
     Call call;
     std::optional<io::Parcel> reply;  // none: the call failed
   };
 
   // Makes the program of a client, and listens to its calls. What it gives must not outlive this.
-  [[nodiscard]] std::unique_ptr<io::Host> tap(NodeId client, io::Ports& ports,
+  [[nodiscard]] std::unique_ptr<io::Host> tap(const sim::World& world, NodeId client, io::Ports& ports,
                                               const sim::HostFactory& program);
   void on_step(const node::Node& node, const io::Now& now, const node::Event& event,
                const node::Effects& effects) override;
