@@ -541,6 +541,11 @@ void Cluster::cut_from_peers(std::uint32_t node) {
 
 void Cluster::cut(std::uint32_t from, std::uint32_t to) { world_->cut(NodeId(from), NodeId(to)); }
 
+void Cluster::clog(std::uint32_t from, std::uint32_t to, io::Duration span) {
+  sim::World& world = world_->world;
+  world.network().clog(world.index_of(NodeId(from)), world.index_of(NodeId(to)), world.time() + span);
+}
+
 void Cluster::shuffle(std::uint32_t permille) {
   for (const NodeId from : world_->voters) {
     for (const NodeId to : world_->voters) {
@@ -554,6 +559,7 @@ void Cluster::shuffle(std::uint32_t permille) {
 }
 
 void Cluster::pause(std::uint32_t node) { world_->world.pause(NodeId(node)); }
+void Cluster::suspend(std::uint32_t node) { world_->world.suspend(NodeId(node)); }
 void Cluster::resume(std::uint32_t node) { world_->world.resume(NodeId(node)); }
 void Cluster::hang_disk(std::uint32_t node, io::Duration span) {
   world_->world.disk(NodeId(node)).stall_until(world_->world.time() + span);

@@ -197,10 +197,14 @@ class Cluster {
   void cut_from_peers(std::uint32_t node);
   // What `from` says to `to` is lost; the other way it arrives.
   void cut(std::uint32_t from, std::uint32_t to);
+  // What `from` says to `to` waits for so long from now, whatever is healed; then all of it arrives, in order.
+  void clog(std::uint32_t from, std::uint32_t to, io::Duration span);
   // Of all that nodes say to each other, so many of a thousand come twice, and so many out of order.
   void shuffle(std::uint32_t permille);
   // It runs nothing until resume(), and then goes on as if nothing had happened.
   void pause(std::uint32_t node);
+  // The same, and its monotonic clock stands still too, as that of a virtual machine may.
+  void suspend(std::uint32_t node);
   void resume(std::uint32_t node);
   // Nothing that its disk was asked for is done for so long.
   void hang_disk(std::uint32_t node, io::Duration span);

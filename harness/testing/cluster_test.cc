@@ -96,6 +96,24 @@ TEST(TestingCluster, SurvivesItsLeaderAndAPowerLoss) {
   })) << text_of(cluster);
 }
 
+// What waits for a link, or for a machine that stands still, could arrive early, or never.
+TEST(TestingCluster, HoldsUpLinksAndMachines) {
+  Cluster cluster({.seed = 4, .nodes = 5});
+  EXPECT_TRUE(cluster.run([&](Client& client) {
+    ASSERT_TRUE(client.append({.data = "before"}).has_value());
+    const std::uint32_t clogged = cluster.follower(1);
+    const std::uint32_t suspended = cluster.follower(2);
+    cluster.clog(cluster.leader(), clogged, io::milliseconds(200));
+    cluster.suspend(suspended);
+    ASSERT_TRUE(client.append({.data = "meanwhile"}).has_value());
+    client.sleep(io::milliseconds(150));
+    for (const std::uint32_t node : {clogged, suspended}) EXPECT_LT(cluster.applied(node), 2u);
+    cluster.resume(suspended);
+    client.sleep(io::milliseconds(150));
+    for (const std::uint32_t node : {clogged, suspended}) EXPECT_EQ(cluster.applied(node), 2u);
+  })) << text_of(cluster);
+}
+
 // A node that is cut off could go on committing.
 TEST(TestingCluster, AnIsolatedLeaderCommitsNothing) {
   Cluster cluster({.seed = 5});
