@@ -8,7 +8,18 @@
 namespace reel::testing {
 namespace {
 
-// A node whose term had risen while it was alone was answered by nobody, and its own refusals deposed the leader again and again.
+// It campaigns, and nobody hears of it. Only an order of the leader gets it past the pre-vote.
+void campaign_unheard(Cluster& cluster, Client& client, std::uint32_t node) {
+  client.sleep(io::milliseconds(10));  // it has acknowledged everything
+  const std::uint64_t term = cluster.term(node);
+  for (std::uint32_t other = 1; other <= 3; ++other) {
+    if (other != node) cluster.cut(node, other);
+  }
+  ASSERT_TRUE(client.transfer(node));
+  wait_for(client, [&] { return cluster.term(node) > term; });
+}
+
+// A node raised its term while it was alone, and deposed the leader when it came back.
 TEST(Scenarios, S14ANodeThatWasAloneComesBackUnderTheSameLeader) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed});
@@ -25,6 +36,22 @@ TEST(Scenarios, S14ANodeThatWasAloneComesBackUnderTheSameLeader) {
       EXPECT_EQ(cluster.leader(), leader) << "deposed by somebody who only came back";
       EXPECT_EQ(cluster.term(leader), term);
       commit(client, "after");
+      expect_agreement(cluster, client, 3);
+    });
+  });
+}
+
+// A node whose term was ahead ignored the leader, and the others, who heard the leader, ignored it: it stayed outside for ever.
+TEST(Scenarios, S14ANodeWhoseTermIsAheadIsTakenBack) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed});
+    expect_run(cluster, [&](Client& client) {
+      commit(client, "before");
+      const std::uint32_t ahead = cluster.follower(1);
+      campaign_unheard(cluster, client, ahead);
+      commit(client, "meanwhile");
+      ASSERT_GT(cluster.term(ahead), cluster.term(cluster.leader()));
+      cluster.heal();
       expect_agreement(cluster, client, 3);
     });
   });
@@ -57,6 +84,25 @@ TEST(Scenarios, S15AnOldTermWithALongLogDoesNotStandInTheWay) {
       });
       commit(client, "by the rest");
       EXPECT_EQ(times(client, "by the others"), 1u);
+    });
+  });
+}
+
+// Of the two that were left, one was refused for its short log, the other for its old term, of which it never learned.
+TEST(Scenarios, S15WhoAloneCanWinLearnsTheTermFromARefusal) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed});
+    expect_run(cluster, [&](Client& client) {
+      commit(client, "before");
+      const std::uint32_t ahead = cluster.follower(1);
+      const std::uint32_t longer = cluster.follower(2);
+      campaign_unheard(cluster, client, ahead);
+      commit(client, "meanwhile");
+      cluster.crash(cluster.leader());
+      ASSERT_GT(cluster.term(ahead), cluster.term(longer));
+      cluster.heal();
+      commit(client, "after");
+      EXPECT_EQ(cluster.leader(), longer);
     });
   });
 }
@@ -95,6 +141,7 @@ TEST(Scenarios, S16AChainOfNodesKeepsOneLeader) {
       cluster.cut(end, leader);
       client.sleep(io::seconds(3));
       const std::uint32_t settled = cluster.leader();
+      EXPECT_EQ(settled, leader) << "the one in the middle has left a leader that it hears";
       const std::uint64_t term = cluster.term(settled);
       for (int i = 0; i < 20; ++i) {
         commit(client, "through the chain");
@@ -112,7 +159,9 @@ TEST(Scenarios, S16AFlappingLinkDoesNotStopTheCluster) {
     Cluster cluster({.seed = seed});
     expect_run(cluster, [&](Client& client) {
       commit(client, "before");
-      for (int i = 0; i < 30; ++i) {
+      const std::uint64_t term = cluster.term(cluster.leader());
+      for (int i = 0; i < 45; ++i) {
+        if (i == 30) cluster.crash(cluster.follower(2));  // from now on the quorum hangs on this link
         const std::uint32_t leader = cluster.leader();
         const std::uint32_t other = cluster.follower(1);
         if (leader != 0 && other != 0) cluster.cut(other, leader);
@@ -122,6 +171,7 @@ TEST(Scenarios, S16AFlappingLinkDoesNotStopTheCluster) {
         if (i % 5 == 0) commit(client, "meanwhile " + std::to_string(i));
       }
       commit(client, "after");
+      EXPECT_EQ(cluster.term(cluster.leader()), term) << "no gap was as long as an election timeout";
     });
   });
 }
@@ -218,6 +268,31 @@ TEST(Scenarios, S19VotesThatComeLateOrTwiceElectNobody) {
   });
 }
 
+// The same, of one vote that is on its way until its candidate campaigns again.
+TEST(Scenarios, S19AVoteOfAnEarlierCampaignElectsNobody) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed});
+    expect_run(cluster, [&](Client& client) {
+      commit(client, "before");
+      const std::uint32_t leader = cluster.leader();
+      const std::uint32_t candidate = cluster.follower(1);
+      const io::Duration late = io::milliseconds(250);
+      const io::Duration arrives = cluster.now() + late;
+      cluster.clog(cluster.follower(2), candidate, late);
+      for (const std::uint32_t to : {candidate, leader}) {
+        ASSERT_TRUE(client.transfer(to));
+        wait_for(client, [&] { return cluster.leader() == to; });
+      }
+      campaign_unheard(cluster, client, candidate);
+      ASSERT_LT(cluster.now(), arrives);
+      client.sleep(late);
+      EXPECT_EQ(cluster.leader(), leader);
+      cluster.heal();
+      expect_agreement(cluster, client, 3);
+    });
+  });
+}
+
 // A transfer was refused by everybody who had heard of the old leader a moment ago, or taken back by a pre-vote of the old
 // leader, which did not know better.
 TEST(Scenarios, S20ATransferIsNoIntrusion) {
@@ -302,6 +377,30 @@ TEST(Scenarios, S25ALeaderThatWasPausedDoesNotAnswerFromThePast) {
       resumed = true;
       commit(client, "after");
       expect_agreement(cluster, client, 3);
+    });
+  });
+}
+
+// The same, when its clock has stood still too, and a read reaches it before any of its peers does.
+TEST(Scenarios, S25ALeaderWhoseClockStoodStillDoesNotAnswerFromThePast) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed});
+    std::uint32_t old = 0;
+    bool committed = false;
+    cluster.start([&](Client& writer) {
+      wait_for(writer, [&] { return old != 0; });
+      commit(writer, "meanwhile");
+      committed = true;
+    });
+    expect_run(cluster, [&](Client& client) {
+      commit(client, "before");
+      old = cluster.leader();
+      cluster.cut_from_peers(old);
+      cluster.suspend(old);
+      wait_for(client, [&] { return committed; });
+      cluster.resume(old);
+      // A client asks first who has answered it last.
+      EXPECT_EQ(client.high_water().value_or(0), 2u) << "an answer from the past";
     });
   });
 }
