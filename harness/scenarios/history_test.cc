@@ -59,6 +59,36 @@ TEST(Scenarios, S34NoAppendSkipsWhatLeavesTheLogMeanwhile) {
   });
 }
 
+// The same, of an append that waits for a slow read of its first bodies. A follower refuses a gap, but none may be sent.
+TEST(Scenarios, S34AnAppendThatWaitsForTheDiskGetsNoGap) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 4 * kSegmentBytes, .cache_bytes = 6 * kSegmentBytes});
+    expect_run(cluster, [&](Client& client) {
+      commit(client, "before");
+      const std::uint32_t leader = cluster.leader();
+      const std::uint32_t away = cluster.follower(1);
+      const auto append = [&](int entries) {
+        for (int i = 0; i < entries; ++i) {
+          commit(client, std::string(3000, 'z'));
+          client.sleep(io::milliseconds(10));
+        }
+      };
+      for (int round = 0; round < 12; ++round) {
+        cluster.cut(leader, away);
+        append(17 + round % 4);
+        cluster.slow_disk(leader, 4000);
+        cluster.heal();
+        client.sleep(io::milliseconds(110));  // two heartbeats find out what it lacks
+        cluster.slow_disk(leader, 1);
+        append(8);
+        expect_agreement(cluster, client, 3);
+      }
+      EXPECT_GT(cluster.seen("group.send_waits_for_body"), 0u);
+      EXPECT_EQ(cluster.seen("raft.malformed_message"), 0u) << "an append with a gap";
+    });
+  });
+}
+
 // A follower that was away until the leader's log began behind its end was probed for ever: the snapshot lay exactly at the
 // last index, or the first append behind it was refused.
 TEST(Scenarios, S40WhoWasAwayForTooLongGetsASnapshotAndGoesOn) {
