@@ -359,7 +359,6 @@ TEST(Scenarios, S33WhoLostItsTailIsNotVotedIn) {
 // Two logs that differed in many terms were brought together an entry at a time.
 TEST(Scenarios, S35LogsThatDifferInManyTermsMeetSoon) {
   for_seeds([](std::uint64_t seed) {
-    // On a new connection a leader begins with what was acknowledged: only one that keeps it has to go back.
     for (const bool crashes : {true, false}) {
       SCOPED_TRACE(crashes ? "leaders crash" : "leaders hand over");
       Cluster cluster({.seed = seed, .call_timeout = kImpatient});

@@ -192,7 +192,8 @@ void Core::on(const HardStateDurable& input, Output& out) {
 void Core::on(const PeerReset& input, Output& out) {
   Progress* peer = mutable_progress_of(input.peer);
   if (peer == nullptr) return;
-  probe(*peer, peer->match + 1);
+  // A probe goes on where it is: of who has acknowledged nothing to this leader yet, match says nothing.
+  probe(*peer, peer->state == Progress::State::probe ? peer->next : peer->match + 1);
   replicate_to(input.peer, *peer, out);
 }
 

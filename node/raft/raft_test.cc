@@ -543,5 +543,27 @@ TEST(Raft, RareBranchesAreLegal) {
   }
 }
 
+TEST(Raft, WhoComesBackIsNotSentWhatItHas) {
+  // A leader that has never heard of it could begin with its first entry: the whole log, after every failover.
+  TestNetwork network(3);
+  ASSERT_TRUE(network.elect(kA));
+  for (int i = 0; i < 50; ++i) (void)network.propose(kA);
+  network.settle();
+  network.crash(kA);
+  network.lose_contact();
+  ASSERT_TRUE(network.elect(kB));
+  network.restart(kA);
+  std::size_t sent = 0;
+  network.lose = [&sent](const Flight& flight) {
+    if (carries_entries(flight)) sent += std::get<AppendRequest>(flight.message.body).entries.size();
+    return false;
+  };
+  network.input(kB, PeerReset{kA});
+  network.settle();
+  EXPECT_EQ(network.core(kA).last_id(), network.core(kB).last_id());
+  EXPECT_EQ(sent, 1u);
+  EXPECT_SOUND(network);
+}
+
 }  // namespace
 }  // namespace reel::raft::raft_test
