@@ -647,7 +647,7 @@ TEST(Mender, ReplacesABrokenFileOnlyAsAWhole) {
     while (mender.step(shelf.archive, shelf.queue)) shelf.settle();
     mender.take(nodes.leader.entries.at(what->first.value - 1), shelf.queue);
     shelf.settle();
-    const MendingPlace place = mender.place();
+    const MendingPlace place = mender.place({});
     mender.end_here(shelf.queue);
     shelf.settle();
     EXPECT_TRUE(mender.failed());

@@ -30,7 +30,7 @@ void Group::mend(Context& context) {
   }
   if (mender_->failed()) {
     note(NoteMark{"group.mending_failed"}, context);
-    if (mender_->place().in_front) mend_behind_ = mender_->place();  // else the round never ends
+    mend_behind_.in_front = mender_->place(mend_behind_).in_front;  // else the round never ends
     mender_.reset();
     mend_helper_ = NodeId();
     mend_at_ = now + options_.election_timeout * 2;  // whoever wanted it gone comes first
@@ -45,7 +45,7 @@ void Group::mend(Context& context) {
   mend_ask_at_ = now + options_.election_timeout;
   if (next_from_log()) return;
   if (++mends_in_vain_ > kAsksInVain) {
-    mend_behind_ = mender_->place();
+    mend_behind_ = mender_->place(mend_behind_);
     mender_->end_here(context.out.disk);
     mend_at_ = now;
     return;

@@ -94,10 +94,9 @@ std::optional<Mending> next_mending(const segments::Archive& archive, GroupId gr
                                     TxnId low_water, MendingPlace behind, std::uint64_t draw) {
   if (archive.replacing(group)) return std::nullopt;
   const MendingSearch search{archive, group, written, draw};
-  if (behind.in_front) return search.front(behind.entry, low_water);
   if (auto what = search.damage(behind.entry)) return what;
   if (auto what = search.end(behind.entry)) return what;
-  return search.front(Index(), low_water);
+  return search.front(behind.in_front, low_water);
 }
 
 Mender::Mender(const journal::Stamp& stamp, GroupId group, const CompactorOptions& options,
@@ -190,11 +189,11 @@ bool Mender::take_block(const Bytes& block, DiskQueue& out) {
   }
   if (head->begin.entry.index >= next()) {
     if (!what_.may_begin_later || file_) return false;
-    what_.first = std::min(head->begin.entry.index, what_.last) + 1;
-    if (what_.first > what_.last) {  // whoever was asked has no more than this node
+    if (head->begin.entry.index >= what_.last) {  // whoever was asked has no more than this node
       give_up(out);
       return true;
     }
+    what_.first = head->begin.entry.index + 1;
   }
   const auto raw = decompressor_.decompress(*head, block);
   const auto content = raw ? segments::unpack_entries(*head, *raw) : std::unexpected(raw.error());

@@ -26,10 +26,10 @@ struct Mending {
   bool may_begin_later = false;               // where others' history begins: before that it was dropped
   bool is_gap = false;                        // there is no old file, not even a broken one
 };
-// How far a round of mending has come: nobody had this entry, and all before it waits for the next round.
+// How far a round of mending has come: nobody had these entries, and all before them waits for the next round.
 struct MendingPlace {
-  bool in_front = false;  // of the first segment, which comes last: often it is only dropped
   Index entry{};
+  Index in_front{};  // of the first segment, which comes last: often it is only dropped
   bool operator==(const MendingPlace&) const = default;
 };
 // What to make anew next: the first segment of the group that has damage, or the first gap. `written`: history reaches so far,
@@ -56,7 +56,10 @@ class Mender {
   // False if the result is not one of its own.
   bool on_disk(const io::DiskResult& result, DiskQueue& out);
   // For next_mending(), if nobody has what it lacks.
-  MendingPlace place() const { return {what_.may_begin_later && !file_, next()}; }
+  [[nodiscard]] MendingPlace place(MendingPlace before) const {
+    (what_.may_begin_later && !file_ ? before.in_front : before.entry) = next();
+    return before;
+  }
   // Nobody has. Of a gap it keeps what has come; else as give_up().
   void end_here(DiskQueue& out);
   // It is not wanted any more: ends in failed(), at once if nothing was begun.

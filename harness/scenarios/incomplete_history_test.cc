@@ -147,6 +147,25 @@ TEST(Scenarios, ALostBeginningHoldsUpNothingBehindIt) {
   });
 }
 
+// The same, when another node lacks the beginning too: its "nor have I" ended the search before anything else was asked for.
+TEST(Scenarios, WhoLacksTheSameEndsNoSearch) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .nodes = 5, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      for (const std::uint32_t each : {4, 5}) cluster.crash(each);
+      for (std::uint64_t i = 0; i < 120; ++i) commit(client, i == 0 ? frail(i) : noise(i));
+      for (const std::uint32_t each : {1, 2, 3}) cluster.crash(each);
+      rot_frail(cluster, 1, 0);
+      for (const std::uint32_t each : {1, 4, 5}) cluster.restart(each);
+      wait_for(client, [&] { return cluster.applied(4) > 0 && cluster.applied(5) > 0; });
+      for (std::uint64_t i = 120; i < 200; ++i) commit(client, noise(i));
+    });
+    cluster.run_for(io::seconds(300));
+    cluster.crash(1);
+    expect_run(cluster, [](Client& client) { expect_noise(client, 1, 200); });
+  });
+}
+
 // Could every round of the search pass over the few transactions between two losses?
 TEST(Scenarios, WhatLiesBetweenTwoLossesIsFound) {
   for_seeds([](std::uint64_t seed) {
