@@ -307,6 +307,7 @@ void Dependencies::depend_in_turn(std::uint32_t key, std::span<const std::uint64
   for (const std::uint64_t value : list) {
     const std::uint32_t write = find(key, value);
     if (write == kNone || !is_counted(write)) continue;
+    writes_[write].out_of_order = true;
     if (last != kNone && in_turn_.emplace(last, write).second)
       graph_.add(writes_[last].transaction, writes_[write].transaction, Dependency::ww, Level::plain, key,
                  last, write);
@@ -495,6 +496,7 @@ void Dependencies::infer_list(std::uint32_t key, std::span<const Read> reads) {
   precede_all(readers, unseen, key, up_to.back(), Dependency::rw);
   if (up_to.back() == kNone) return;
   const std::uint32_t last = writes_[up_to.back()].transaction;
+  std::erase_if(unseen, [this](std::uint32_t write) { return writes_[write].out_of_order; });
   precede_all(std::span(&last, 1), unseen, key, up_to.back(), Dependency::ww);
 }
 

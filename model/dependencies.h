@@ -49,6 +49,7 @@ class Dependencies {
     std::uint32_t position = kNone;         // lists: where it stands in the order of its key
     bool last = false;                      // of its transaction to this key
     std::optional<std::uint64_t> previous;  // the value that its transaction wrote there before
+    bool out_of_order = false;              // lists: read in one that contradicts the order
   };
   // What a transaction saw of a key that others had left there; its own writes are taken off.
   struct Read {

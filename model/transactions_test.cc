@@ -210,6 +210,16 @@ TEST(Transactions, AnIncompatibleOrderHidesNoCycleOfWrites) {
   }
 }
 
+TEST(Transactions, AnIncompatibleOrderInventsNoCycleOfWrites) {
+  // What only the second list shows could pass for unread, and so for later than all of the first.
+  History h;
+  h.add({h.write(1, 1)});
+  h.add({h.write(1, 2)});
+  h.add({h.read(1, {2})});
+  h.add({h.read(1, {1, 2})});
+  EXPECT_FALSE(check(h).violates(Isolation::read_uncommitted));
+}
+
 TEST(Transactions, AppendsOfOneTransactionKeepTheirOrder) {
   // No dependency leads from a transaction to itself: they could be read in any order, or only the later ones.
   for (const List& seen : {List{2, 1, 3}, List{1, 3}, List{2, 3}}) {

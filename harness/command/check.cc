@@ -406,7 +406,7 @@ Exit CheckCommand::check_transactions(const std::string& text, HistoryFormat of,
                  history.line_of(history.ends()[*judgement->first_bad]), judgement->first_anomaly);
     }
     const std::string strongest = names_of(report.strongest());
-    // Such reads leave dependencies open, as all reads of registers do.
+    // Reads with these anomalies leave dependencies open, as all reads of registers do.
     const model::Anomalies vague =
         set_of(model::Anomaly::internal) | set_of(model::Anomaly::incompatible_order);
     const bool is_open = rules.model == CheckModel::rw_register || (report.found & vague) != 0;
