@@ -190,11 +190,13 @@ bool Calm::is_excused() const {
   const auto forgetful = static_cast<std::size_t>(std::ranges::count_if(nodes_, has_forgotten));
   if (forgetful > 0 && (nodes_.size() < bounds_.nodes || forgetful >= raft::blocking(bounds_.nodes)))
     return true;
-  return std::ranges::any_of(nodes_, [this](const Replica& node) {
-    return std::ranges::any_of(node.core().faults(), [&](const raft::Fault& fault) {
-      const EntryId entry = node.core().at(fault.index)->id();
-      return !can_bring(entry) && !can_rule_out(entry);
-    });
+  // What the most recent log lacks is not committed, and only has to be overwritten.
+  const raft::Core& best = std::ranges::max_element(nodes_, {}, [](const Replica& node) {
+                             return std::pair(!has_forgotten(node), node.core().last_id());
+                           })->core();
+  return std::ranges::any_of(best.faults(), [&](const raft::Fault& fault) {
+    const EntryId entry = best.at(fault.index)->id();
+    return !can_bring(entry) && !can_rule_out(entry);
   });
 }
 
