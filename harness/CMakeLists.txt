@@ -137,6 +137,7 @@ if(REEL_REAL)
                                     --reel $<TARGET_FILE:reel>)
       set_tests_properties(${test} PROPERTIES LABELS real TIMEOUT 900)
     endforeach()
+    set_tests_properties(command_line PROPERTIES COST 1000)  # first: under sanitizers no other core would have work beside its end
     # The library fails in place of a disk. It is loaded into programs that know nothing of it, sanitizers included.
     add_library(bad_disk MODULE end_to_end/bad_disk_for_tests.cc)
     target_link_libraries(bad_disk PRIVATE ${CMAKE_DL_LIBS})
