@@ -109,10 +109,10 @@ void SpaceTime::on_event(const sim::EventRecord& record) {
     healed_ = true;
     add_healing();
   }
+  // Without a column it would seem to happen to everybody.
+  if (record.kind != sim::EventKind::fault && column_of(record.machine) == columns_.size()) return;
   switch (record.kind) {
-    case sim::EventKind::boot:  // of the harness's own clients it says nothing
-      if (column_of(record.machine) < columns_.size()) add(record.machine, "boots", Weight::turn);
-      return;
+    case sim::EventKind::boot: return add(record.machine, "boots", Weight::turn);
     case sim::EventKind::crash: return add(record.machine, "CRASHES", Weight::turn);
     case sim::EventKind::pause: return add(record.machine, "STANDS STILL", Weight::turn);
     case sim::EventKind::resume: return add(record.machine, "goes on", Weight::turn);
