@@ -632,6 +632,20 @@ TEST(Mender, BringsBackTheFrontAsFarAsItIsKept) {
   }
 }
 
+// Could it begin with what others only keep since it lies in one file with more? That is dropped here, and all begins again.
+TEST(Mender, BringsNoFrontThatIsDropped) {
+  Damaged nodes(3);
+  Shelf& shelf = nodes.follower.shelf;
+  const auto files = shelf.archive.files(kGroup, FileKind::segment);
+  for (std::size_t i = 0; i < 3; ++i) shelf.archive.remove(files[i].name(), shelf.queue);
+  shelf.settle();
+  const TxnId low_water = files[2].begin.next_id;
+  ASSERT_TRUE(mend(shelf, nodes.leader.shelf, nodes.written, UINT64_MAX, low_water));
+  const segments::Position begin = shelf.archive.segment(kGroup, 0)->begin;
+  EXPECT_EQ(begin.next_id, low_water);
+  expect_history(shelf, nodes.leader.entries, begin.entry.index + 1);
+}
+
 // Could a file that cannot be opened today give way to the part of it that others have, or get a neighbour in its middle?
 TEST(Mender, ReplacesABrokenFileOnlyAsAWhole) {
   Damaged nodes(3);

@@ -68,6 +68,7 @@ std::optional<Mending> MendingSearch::front(Index behind, TxnId low_water) const
   if (!what) return std::nullopt;
   what->begin.reset();
   what->may_begin_later = true;
+  what->low_water = low_water;
   return what;
 }
 
@@ -204,13 +205,16 @@ bool Mender::take_block(const Bytes& block, DiskQueue& out) {
     const bool fits = transactions && io::checksum(entry.payload.span()) == entry.identity.checksum &&
                       segments::may_follow(at, entry.identity, *transactions);
     if (!fits) return false;
+    const Position behind = segments::behind(at, entry.identity, *transactions);
+    if (what_.may_begin_later && !file_ && behind.next_id <= what_.low_water)
+      what_.first = std::clamp(entry.identity.index + 1, what_.first, what_.last);
     if (entry.identity.index == next() && entry.identity.index <= elsewhere_) {
       if (!file_) begin(at, out);
       if (file_->end() != at) return false;
       add(entry, *transactions, out);
       if (sealing_ || failed_) return true;
     }
-    at = segments::behind(at, entry.identity, *transactions);
+    at = behind;
   }
   return true;
 }

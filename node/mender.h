@@ -25,6 +25,7 @@ struct Mending {
   segments::Bound bound{};                    // of the old file; {}: nothing is left of that
   bool may_begin_later = false;               // where others' history begins: before that it was dropped
   bool is_gap = false;                        // there is no old file, not even a broken one
+  TxnId low_water{};  // if it may begin later, then not before this: retention would undo that
 };
 // How far a round of mending has come: nobody had these entries, and all before them waits for the next round.
 struct MendingPlace {
