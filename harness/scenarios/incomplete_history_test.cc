@@ -132,17 +132,21 @@ TEST(Scenarios, WhatNobodyHasHoldsUpNothingBehindIt) {
   });
 }
 
-// The very first transaction was lost everywhere. Once a node that came later had a segment of its own, it asked for nothing else.
+// The very first block was lost everywhere. Once a node that came later had a segment of its own, it asked for nothing else.
 TEST(Scenarios, ALostBeginningHoldsUpNothingBehindIt) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
-      const std::uint32_t late = catch_up_without(cluster, client, 0);
-      cluster.fill_disk(late, false);
+      const std::uint32_t late = 3;
+      cluster.crash(late);
+      for (std::uint64_t i = 0; i < 200; ++i) commit(client, noise(i));
+      for (const std::uint32_t other : others_than(late)) lose_first_block(cluster, other);
+      cluster.restart(late);
+      wait_for(client, [&] { return cluster.applied(late) == 200; });
       for (std::uint64_t i = 200; i < 300; ++i) commit(client, noise(i));
       client.sleep(io::seconds(60));
       for (const std::uint32_t other : others_than(late)) cluster.crash(other);
-      expect_noise(client, 1, 300);
+      expect_noise(client, 30, 300);
     });
   });
 }
@@ -153,16 +157,16 @@ TEST(Scenarios, WhoLacksTheSameEndsNoSearch) {
     Cluster cluster({.seed = seed, .nodes = 5, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
       for (const std::uint32_t each : {4, 5}) cluster.crash(each);
-      for (std::uint64_t i = 0; i < 120; ++i) commit(client, i == 0 ? frail(i) : noise(i));
+      for (std::uint64_t i = 0; i < 120; ++i) commit(client, noise(i));
       for (const std::uint32_t each : {1, 2, 3}) cluster.crash(each);
-      rot_frail(cluster, 1, 0);
+      lose_first_block(cluster, 1);
       for (const std::uint32_t each : {1, 4, 5}) cluster.restart(each);
       wait_for(client, [&] { return cluster.applied(4) > 0 && cluster.applied(5) > 0; });
       for (std::uint64_t i = 120; i < 200; ++i) commit(client, noise(i));
     });
     cluster.run_for(io::seconds(300));
     cluster.crash(1);
-    expect_run(cluster, [](Client& client) { expect_noise(client, 1, 200); });
+    expect_run(cluster, [](Client& client) { expect_noise(client, 30, 200); });
   });
 }
 
