@@ -45,6 +45,17 @@ std::uint32_t catch_up_without(Cluster& cluster, Client& client, std::uint64_t l
   return late;
 }
 
+// Of five nodes and 200 transactions: 4 and 5 have caught up from 1, which lacks its first block. 2 and 3 have that, and are down.
+void leave_two_without_a_beginning(Cluster& cluster, Client& client) {
+  for (const std::uint32_t each : {4, 5}) cluster.crash(each);
+  for (std::uint64_t i = 0; i < 120; ++i) commit(client, noise(i));
+  for (const std::uint32_t each : {1, 2, 3}) cluster.crash(each);
+  lose_first_block(cluster, 1);
+  for (const std::uint32_t each : {1, 4, 5}) cluster.restart(each);
+  wait_for(client, [&] { return cluster.applied(4) > 0 && cluster.applied(5) > 0; });
+  for (std::uint64_t i = 120; i < 200; ++i) commit(client, noise(i));
+}
+
 // A node that was behind took the state alone, since the leader's history was damaged, and gave up its log: the last copy of that.
 TEST(Scenarios, WhoCatchesUpKeepsWhatOnlyItsLogHas) {
   for_seeds([](std::uint64_t seed) {
@@ -155,15 +166,7 @@ TEST(Scenarios, ALostBeginningHoldsUpNothingBehindIt) {
 TEST(Scenarios, WhoLacksTheSameEndsNoSearch) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed, .nodes = 5, .segment_bytes = 8192});
-    expect_run(cluster, [&](Client& client) {
-      for (const std::uint32_t each : {4, 5}) cluster.crash(each);
-      for (std::uint64_t i = 0; i < 120; ++i) commit(client, noise(i));
-      for (const std::uint32_t each : {1, 2, 3}) cluster.crash(each);
-      lose_first_block(cluster, 1);
-      for (const std::uint32_t each : {1, 4, 5}) cluster.restart(each);
-      wait_for(client, [&] { return cluster.applied(4) > 0 && cluster.applied(5) > 0; });
-      for (std::uint64_t i = 120; i < 200; ++i) commit(client, noise(i));
-    });
+    expect_run(cluster, [&](Client& client) { leave_two_without_a_beginning(cluster, client); });
     cluster.run_for(io::seconds(300));
     cluster.crash(1);
     expect_run(cluster, [](Client& client) { expect_noise(client, 30, 200); });
@@ -233,13 +236,7 @@ TEST(Scenarios, WhoLacksTheSameIsNotAskedForEver) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed, .nodes = 5, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
-      for (const std::uint32_t each : {4, 5}) cluster.crash(each);
-      for (std::uint64_t i = 0; i < 120; ++i) commit(client, noise(i));
-      for (const std::uint32_t each : {1, 2, 3}) cluster.crash(each);
-      lose_first_block(cluster, 1);
-      for (const std::uint32_t each : {1, 4, 5}) cluster.restart(each);
-      wait_for(client, [&] { return cluster.applied(4) > 0 && cluster.applied(5) > 0; });
-      for (std::uint64_t i = 120; i < 200; ++i) commit(client, noise(i));
+      leave_two_without_a_beginning(cluster, client);
       client.sleep(io::seconds(20));
       cluster.restart(2);
       client.sleep(io::seconds(20));
