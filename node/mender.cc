@@ -67,7 +67,6 @@ std::optional<Mending> MendingSearch::front(Index behind, TxnId low_water) const
   auto what = lacking(Index(1), files.front().begin.entry.index, behind);
   if (!what) return std::nullopt;
   what->begin.reset();
-  what->may_begin_later = true;
   what->low_water = low_water;
   return what;
 }
@@ -189,7 +188,7 @@ bool Mender::take_block(const Bytes& block, DiskQueue& out) {
     return false;
   }
   if (head->begin.entry.index >= next()) {
-    if (!what_.may_begin_later || file_) return false;
+    if (!what_.low_water || file_) return false;
     if (head->begin.entry.index >= what_.last) {  // whoever was asked has no more than this node
       give_up(out);
       return true;
@@ -206,7 +205,7 @@ bool Mender::take_block(const Bytes& block, DiskQueue& out) {
                       segments::may_follow(at, entry.identity, *transactions);
     if (!fits) return false;
     const Position behind = segments::behind(at, entry.identity, *transactions);
-    if (what_.may_begin_later && !file_ && behind.next_id <= what_.low_water)
+    if (what_.low_water && !file_ && behind.next_id <= *what_.low_water)
       what_.first = std::clamp(entry.identity.index + 1, what_.first, what_.last);
     if (entry.identity.index == next() && entry.identity.index <= elsewhere_) {
       if (!file_) begin(at, out);

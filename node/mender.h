@@ -23,9 +23,9 @@ struct Mending {
   std::optional<segments::Position> begin{};  // before the first entry; nullopt: others know it
   std::optional<segments::Position> end{};    // behind the last one, if this node knows it
   segments::Bound bound{};                    // of the old file; {}: nothing is left of that
-  bool may_begin_later = false;               // where others' history begins: before that it was dropped
   bool is_gap = false;                        // there is no old file, not even a broken one
-  TxnId low_water{};  // if it may begin later, then not before this: retention would undo that
+  // Of the front, which may begin later, where others' history does. Not before this: retention would undo that.
+  std::optional<TxnId> low_water{};
 };
 // How far a round of mending has come: nobody had these entries, and all before them waits for the next round.
 struct MendingPlace {
@@ -58,7 +58,7 @@ class Mender {
   bool on_disk(const io::DiskResult& result, DiskQueue& out);
   // For next_mending(), if nobody has what it lacks.
   [[nodiscard]] MendingPlace place(MendingPlace before) const {
-    (what_.may_begin_later && !file_ ? before.in_front : before.entry) = next();
+    (what_.low_water && !file_ ? before.in_front : before.entry) = next();
     return before;
   }
   // Nobody has. Of a gap it keeps what has come; else as give_up().
