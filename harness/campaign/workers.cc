@@ -187,7 +187,7 @@ void Workers::bury(Worker& worker, const Done& done) {
   const bool endless = WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU;
   if (endless) how = "did not end within " + std::to_string(limits_.cpu_seconds_max) + " s of processor time";
   const std::string where = place_of_death(words);
-  const std::string stack = where.empty() ? "" : ", at" + words.substr(words.rfind(' ', words.find("+0x")));
+  const std::string stack = where.empty() ? "" : ", at " + stack_of_death(words);
   std::string site = endless ? "endless" : "dead";
   record.failure = {FailureClass::crash,
                     "process",

@@ -24,6 +24,11 @@ std::string place_of_death(std::string_view words) {
   return found;
 }
 
+std::string stack_of_death(std::string_view words) {
+  const std::size_t first = words.find("+0x");
+  return first == std::string_view::npos ? "" : std::string(words.substr(words.rfind(' ', first) + 1));
+}
+
 }  // namespace reel::harness
 
 #if defined(__SANITIZE_ADDRESS__)

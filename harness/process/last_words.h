@@ -15,5 +15,7 @@ void tell_last_words_to(int descriptor);
 
 // Of last words, the innermost frames of this program: its libraries' are how it died, and callers are how it came there.
 [[nodiscard]] std::string place_of_death(std::string_view words);
+// All their frames; empty if there are none.
+[[nodiscard]] std::string stack_of_death(std::string_view words);
 
 }  // namespace reel::harness
