@@ -425,5 +425,25 @@ TEST(Compaction, CoveredIsNoNack) {
   EXPECT_SOUND(network);
 }
 
+TEST(Compaction, WhoForgotPassesTheTermsOfVotersThatCameLater) {
+  // The term of a new voter could be overlooked, if it is told while another one is silent that a snapshot then removes.
+  const NodeId late(4);
+  const NodeId silent(5);
+  Core core({.self = kA, .group = GroupId(1), .incarnation = Incarnation(1)},
+            {{{}, {}, true}, {}, three_voters(), {}, {}, {}, {}});
+  Output out;
+  const auto tell = [&](NodeId from, std::uint64_t term) {
+    core.step(Received{from, {GroupId(1), Term(term), Incarnation(1), TermReply{Incarnation(1), true}}}, out);
+  };
+  tell(kB, 1);
+  tell(kC, 1);
+  core.step(Restored{id(2, 5), {Index(5), {{kA, late, silent}, {}, {}}}}, out);
+  tell(late, 7);
+  core.step(Restored{id(2, 9), {Index(9), {{kA, kB, late}, {}, {}}}}, out);
+  EXPECT_EQ(core.condition(), Condition::forgetful);
+  core.step(TimedOut{Timer::election}, out);
+  EXPECT_EQ(core.term(), Term(8));
+}
+
 }  // namespace
 }  // namespace reel::raft::compaction_test

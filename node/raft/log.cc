@@ -95,6 +95,8 @@ void Core::on(const Restored& input, Output& out) {
     forget_old_configurations();
   }
   forget_to(input.last.index);
+  // Who campaigned because its removal might not be committed knows better now.
+  if (role_ != Role::leader && role_ != Role::follower && !may_campaign()) become_follower(term(), {}, out);
   if (role_ != Role::leader) return readmit(out);
   if (resolving_) return resolve(out);
   commit_by_quorum(out);
@@ -120,7 +122,8 @@ void Core::replace_log(const Restored& input, Output& out) {
 
 void Core::append(std::optional<Index> truncate_from, std::span<const Entry> entries, Output& out) {
   REEL_ASSERT(!entries.empty());
-  bool reconfigured = false;
+  // A leader, too, may go back to a former configuration: it cuts what it cannot read (repair.cc).
+  bool reconfigured = truncate_from && *truncate_from <= configurations_.back().index;
   if (truncate_from) truncate(*truncate_from);
   for (const Entry& entry : entries) {
     REEL_ASSERT(entry.identity.index == last_index() + 1 && entry.identity.term >= last_id().term);

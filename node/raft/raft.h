@@ -385,6 +385,8 @@ class Core {
   void ask_for_terms(Output& out);
   std::vector<Recalled>::const_iterator recalled_of(NodeId node) const;
   bool all_recalled() const;
+  Term highest_recalled() const;
+  void raise_barrier(Output& out);
   void readmit(Output& out);
 
   // ---- election.cc: campaigns, votes, leadership

@@ -25,6 +25,7 @@ void Core::ask_for_terms(Output& out) {
     const auto told = recalled_of(voter);
     if (told == recalled_.end() || !told->remembers) send(voter, TermRequest{}, out);
   }
+  raise_barrier(out);  // the voters may have changed since the last answer
 }
 
 // The answer leaves when the term is durable: it must not fall behind what was said.
@@ -46,9 +47,18 @@ void Core::receive(NodeId from, const PeerMessage& message, const TermReply& rep
   } else {
     recalled_.insert(at, {from, message.term, reply.remembers});
   }
-  if (!all_recalled()) return;
+  raise_barrier(out);
+}
+
+Term Core::highest_recalled() const {
   Term highest = barrier_.value_or(term());
   for (const Recalled& one : recalled_) highest = std::max(highest, one.term);
+  return highest;
+}
+
+void Core::raise_barrier(Output& out) {
+  if (!all_recalled()) return;
+  const Term highest = highest_recalled();
   if (highest == barrier_) return;
   barrier_ = highest;
   if (term() > highest) return;
@@ -74,7 +84,7 @@ bool Core::all_recalled() const {
 void Core::readmit(Output& out) {
   if (!hard_.forgot || !barrier_) return;
   const Index held = std::min(commit_, durable_);
-  if (term_at(held) <= *barrier_ || is_damaged_up_to(held) || !all_recalled()) return;
+  if (term_at(held) <= highest_recalled() || is_damaged_up_to(held) || !all_recalled()) return;
   hard_.forgot = false;
   barrier_.reset();
   recalled_.clear();
