@@ -82,6 +82,14 @@ std::string bounds_in_words(const explorer::Bounds& bounds) {
   if (bounds.wipes != 0) text += fmt::format(", {} lost disks", bounds.wipes);
   if (bounds.power_losses != 0) text += fmt::format(", {} power losses of all nodes", bounds.power_losses);
   if (bounds.torn != 0) text += fmt::format(", {} crashes that tear bodies", bounds.torn);
+  if (bounds.spares != 0) text += fmt::format(", {} spares", bounds.spares);
+  if (bounds.changes != 0) text += fmt::format(", {} configuration entries", bounds.changes);
+  if (bounds.learners != 0) text += fmt::format(", {} learners", bounds.learners);
+  if (bounds.transfers != 0) text += fmt::format(", {} transfers of the lead", bounds.transfers);
+  if (bounds.resets != 0) text += fmt::format(", {} new connections", bounds.resets);
+  if (bounds.stalls != 0) text += fmt::format(", {} stalled disks", bounds.stalls);
+  if (bounds.window != 0) text += fmt::format(", windows of {} appends", bounds.window);
+  if (bounds.batch != 0) text += fmt::format(", appends of {} entries", bounds.batch);
   text += bounds.pre_campaigns == 0 ? ", pre-votes granted whenever wanted"
                                     : fmt::format(", {} pre-campaigns", bounds.pre_campaigns);
   text += bounds.in_flight == 0
@@ -227,6 +235,7 @@ void add_explore(CLI::App& app, Run& run) {
       "         reel explore --entries 1 --reads 1 --heartbeats 1 --minutes 5\n"
       "         reel explore --entries 0 --crashes 1 --rots 1\n"
       "         reel explore --entries 0 --snapshots 1 --heartbeats 1 --liveness\n"
+      "         reel explore --entries 0 --crashes 0 --slow-disks 0 --changes 2 --liveness\n"
       "         reel explore --nodes 2 --slow-disks 2 --crashes 0 --power-losses 1 --torn 2\n"
       "         reel explore --entries 2 --crashes 1 --ladder\n"
       "Exit status 1 if a rule is broken; then a way there is printed, and written as a trace: the shortest, "
@@ -236,7 +245,7 @@ void add_explore(CLI::App& app, Run& run) {
   const auto bound = [&](const char* flag, std::uint32_t& value, const char* text) {
     command->add_option(flag, value, text)->capture_default_str();
   };
-  bound("--nodes", bounds.nodes, "1 to 5, all of them voters");
+  bound("--nodes", bounds.nodes, "1 to 5; all but the spares are voters");
   bound("--terms", bounds.terms, "1 to 6: nobody campaigns above it");
   bound("--entries", bounds.entries, "0 to 6: what clients propose, beside each leader's first entry");
   bound("--crashes", bounds.crashes, "of all nodes together; each may lose any part of what is not synced");
@@ -259,6 +268,15 @@ void add_explore(CLI::App& app, Run& run) {
   bound("--torn", bounds.torn, "crashes that keep entries whose bodies never became whole (of slow disks)");
   bound("--pre-campaigns", bounds.pre_campaigns,
         "pre-votes are messages, and so many pre-campaigns begin; 0: they are granted whenever wanted");
+  bound("--changes", bounds.changes,
+        "configuration entries, with any voters; into a joint configuration and out of it are two");
+  bound("--spares", bounds.spares, "so many of the nodes are no voters at first");
+  bound("--learners", bounds.learners, "so many of those who are no voters get the log");
+  bound("--transfers", bounds.transfers, "leaders that are told to hand over");
+  bound("--resets", bounds.resets, "times that a leader hears that a connection is new");
+  bound("--stalls", bounds.stalls, "leaders that lose patience with a slow disk");
+  bound("--window", bounds.window, "appends to one follower without an answer; 0: more than there are");
+  bound("--batch", bounds.batch, "entries in one append; 0: more than there are");
   command->add_flag("--liveness", state->liveness,
                     "from each state every majority must come to one leader and one log; much slower");
   command->add_option("--minutes", state->minutes, "stop after this long")->capture_default_str();

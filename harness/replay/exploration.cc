@@ -27,6 +27,15 @@ std::string said(const PeerMessage& message) {
   return fmt::format("answer t{}", message.term.value);
 }
 
+// "{1 3}"
+std::string nodes_in_words(explorer::NodeSet nodes) {
+  std::string text;
+  for (std::size_t place = 0; place < nodes.size(); ++place) {
+    if (nodes[place]) text += fmt::format("{}{}", text.empty() ? "" : " ", place + 1);
+  }
+  return "{" + text + "}";
+}
+
 std::string done_by(const explorer::Move& move) {
   switch (move.kind) {
     case explorer::MoveKind::campaign: return "hears of no leader and campaigns";
@@ -50,20 +59,31 @@ std::string done_by(const explorer::Move& move) {
     case explorer::MoveKind::compact: return "puts what is committed into a snapshot and forgets its log";
     case explorer::MoveKind::wipe: return "loses its disk, and boots on one that was made anew";
     case explorer::MoveKind::transfer: return fmt::format("is told to hand over to node {}", move.number);
+    case explorer::MoveKind::reset: return fmt::format("has a new connection to node {}", move.number);
+    case explorer::MoveKind::stall: return "loses patience with its disk";
+    case explorer::MoveKind::enter_joint:
+      return "is asked to begin a change of the voters to " + nodes_in_words(move.number);
+    case explorer::MoveKind::set_voters:
+      return "is asked to have no voters but " + nodes_in_words(move.number);
+    case explorer::MoveKind::check_quorum: return "looks whether a quorum has answered";
     case explorer::MoveKind::receive: break;
   }
   return "";
 }
 
 // "[1/1] 2/1 | 3/2": index and term; in brackets the last that a snapshot stands for; what stands behind the bar is not committed
-// here.
+// here. "3/2{1 2}{2 3}": a configuration entry, with its outgoing voters, if any, and its incoming ones.
 std::string log_of(const raft::Core& core) {
   std::string text;
   if (core.base() != EntryId{})
     text = fmt::format("[{}/{}] ", core.base().index.value, core.base().term.value);
   for (const EntryIdentity& entry : core.log()) {
     if (entry.index == core.commit() + 1) text += "| ";
-    text += fmt::format("{}/{} ", entry.index.value, entry.term.value);
+    text += fmt::format("{}/{}", entry.index.value, entry.term.value);
+    if (const auto voters = explorer::voters_of(entry))
+      text +=
+          (voters->outgoing == 0 ? "" : nodes_in_words(voters->outgoing)) + nodes_in_words(voters->incoming);
+    text += ' ';
   }
   return text;
 }

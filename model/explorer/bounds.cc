@@ -24,6 +24,14 @@ void for_each_bound(Any& bounds, const Visit& visit) {
   visit("slow_disks", bounds.slow_disks, 0u, kNodesMax);
   visit("reads", bounds.reads, 0u, 2u);
   visit("pre_campaigns", bounds.pre_campaigns, 0u, kBudgetMax);
+  visit("changes", bounds.changes, 0u, kProposalsMax);
+  visit("spares", bounds.spares, 0u, kNodesMax - 1);
+  visit("learners", bounds.learners, 0u, kNodesMax - 1);
+  visit("transfers", bounds.transfers, 0u, kBudgetMax);
+  visit("resets", bounds.resets, 0u, kBudgetMax);
+  visit("stalls", bounds.stalls, 0u, kBudgetMax);
+  visit("window", bounds.window, 0u, kLogMax);
+  visit("batch", bounds.batch, 0u, kLogMax);
 }
 
 }  // namespace
@@ -35,7 +43,15 @@ std::expected<void, std::string> Bounds::check() const {
     good = std::unexpected(std::string("the bound ") + name + " is " + std::to_string(value) +
                            "; it may be " + std::to_string(least) + " to " + std::to_string(most));
   });
-  if (good && power_losses > 0 && in_flight > 0)
+  if (!good) return good;
+  if (spares >= nodes) return std::unexpected("somebody has to vote: there must be fewer spares than nodes");
+  if (entries + changes > kProposalsMax)
+    return std::unexpected("entries and changes may be " + std::to_string(kProposalsMax) + " together");
+  if (learners > 0 && all_vote())
+    return std::unexpected("learners need spares or changes: else all nodes vote");
+  if (stalls > 0 && slow_disks == 0)
+    return std::unexpected("only a slow disk stalls: slow_disks is 1 or more then");
+  if (power_losses > 0 && in_flight > 0)
     return std::unexpected("a power loss is explored where messages last: in_flight is 0 then");
   return good;
 }
@@ -54,7 +70,8 @@ std::expected<Bounds, std::string> Bounds::from_map(const std::map<std::string, 
   for_each_bound(bounds, [&](const char* name, std::uint32_t& value, std::uint32_t, std::uint32_t) {
     const auto found = map.find(name);
     if (found == map.end()) {
-      good = std::unexpected(std::string("there is no bound ") + name);
+      // A trace may be older than a bound that is off unless asked for.
+      if (value != 0) good = std::unexpected(std::string("there is no bound ") + name);
       return;
     }
     const char* const end = found->second.data() + found->second.size();

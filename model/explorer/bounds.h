@@ -12,7 +12,7 @@ namespace reel::explorer {
 
 inline constexpr std::uint32_t kNodesMax = 5;
 inline constexpr std::uint32_t kTermsMax = 6;
-inline constexpr std::uint32_t kProposalsMax = 6;
+inline constexpr std::uint32_t kProposalsMax = 6;  // entries and changes together
 inline constexpr std::uint32_t kLogMax =
     kTermsMax + kProposalsMax;  // a leader's first entry and what clients ask for
 inline constexpr std::uint32_t kInFlightMax = 3;
@@ -21,7 +21,7 @@ inline constexpr std::uint32_t kBudgetMax =
     200;  // of crashes, power losses, duplicates, heartbeats, damages, pre-campaigns
 
 struct Bounds {
-  std::uint32_t nodes = 3;       // all of them voters
+  std::uint32_t nodes = 3;       // voters, but for the spares
   std::uint32_t terms = 2;       // nobody begins a campaign above this one
   std::uint32_t entries = 2;     // proposals of clients that a leader takes
   std::uint32_t crashes = 1;     // of all nodes together
@@ -48,8 +48,21 @@ struct Bounds {
   // 0: who wants to campaign is granted its pre-votes, as if all had answered at once and said yes: more than can happen.
   // Else pre-votes are messages, and so many pre-campaigns are begun.
   std::uint32_t pre_campaigns = 0;
+  // Configuration entries that leaders are asked for, each with any voters at all. Into a joint configuration and out of it are two.
+  std::uint32_t changes = 0;
+  std::uint32_t spares = 0;     // the last so many nodes are no voters at first
+  std::uint32_t learners = 0;   // so many of those who are no voters get the log
+  std::uint32_t transfers = 0;  // leaders that are told to hand over, to anybody
+  std::uint32_t resets = 0;     // times that a leader hears that a connection is new
+  std::uint32_t stalls = 0;     // leaders that lose patience with a slow disk
+  // Appends to one follower without an answer, and entries in one of them. 0: as in production, which no search fills.
+  std::uint32_t window = 0;
+  std::uint32_t batch = 0;
 
   bool operator==(const Bounds&) const = default;
+  bool all_vote() const { return changes == 0 && spares == 0; }
+  // Nothing depends on who is who. Configuration entries name nodes, and of two equal successors a stalled leader takes the first.
+  bool is_symmetric() const { return all_vote() && stalls == 0; }
   // What no state's future can depend on, under these bounds.
   raft::Ignored ignored() const {
     return {.rounds = reads == 0, .told = true, .activity = true, .contact = false};

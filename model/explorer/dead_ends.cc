@@ -9,18 +9,21 @@ namespace reel::explorer {
 
 std::optional<DeadEnd> DeadEnds::find(const std::array<ReplicaNumber, kNodesMax>& nodes,
                                       std::uint32_t history) {
+  std::array<const Replica*, kNodesMax> places{};
+  for (std::uint32_t node = 0; node < bounds_.nodes; ++node) places[node] = &steps_.replica(nodes[node]);
+  const auto replicas = std::span(places).first(bounds_.nodes);
   for (std::uint32_t bits = (1u << bounds_.nodes) - 1; bits > 0; --bits) {
     const NodeSet healed(bits);
-    if (healed.count() != bounds_.nodes && healed.count() != raft::majority(bounds_.nodes)) continue;
-    std::array<const Replica*, kNodesMax> replicas{};
+    if (bounds_.all_vote() && healed.count() != bounds_.nodes &&
+        healed.count() != raft::majority(bounds_.nodes))
+      continue;
     std::uint64_t key = histories_.digests(history)[0];
     for (std::uint32_t node = 0; node < bounds_.nodes; ++node) {
-      replicas[node] = &steps_.replica(nodes[node]);
       if (healed[node]) key = mixed(key + nodes[node]);
     }
-    if (!tried_.insert(key)) continue;
-    auto wrong =
-        judge_liveness(bounds_, std::span(replicas).first(bounds_.nodes), healed, histories_.at(history));
+    if (!tried_.insert(key) || !are_a_quorum(bounds_, replicas, healed, histories_.at(history))) continue;
+    ++healings_;
+    auto wrong = judge_liveness(bounds_, replicas, healed, histories_.at(history));
     const NodeId first(static_cast<std::uint64_t>(std::countr_zero(bits)) + 1);
     if (wrong) return DeadEnd{*std::move(wrong), {ActKind::heal, first, {}, {}, 0, healed}};
   }

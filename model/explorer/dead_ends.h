@@ -1,5 +1,5 @@
-// Holds the states of a search against liveness.h: all of their nodes, and every smallest majority. States that differ only in
-// messages, bounds or silent nodes share the verdict. 8/0.75 bytes for each healing that was tried.
+// Holds the states of a search against liveness.h: all of their nodes, and every smallest majority; where not all vote, every quorum.
+// States that differ only in messages, bounds or silent nodes share the verdict. 8/0.75 bytes for each healing that was tried.
 #pragma once
 
 #include <array>
@@ -24,7 +24,7 @@ class DeadEnds {
 
   [[nodiscard]] std::optional<DeadEnd> find(const std::array<ReplicaNumber, kNodesMax>& nodes,
                                             std::uint32_t history);
-  std::uint64_t healings() const { return tried_.size(); }
+  std::uint64_t healings() const { return healings_; }
   std::uint64_t bytes() const { return tried_.bytes(); }
 
  private:
@@ -32,6 +32,7 @@ class DeadEnds {
   const Steps& steps_;
   const Histories& histories_;
   Visited tried_;
+  std::uint64_t healings_ = 0;
 };
 
 }  // namespace reel::explorer

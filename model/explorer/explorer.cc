@@ -37,7 +37,7 @@ class Frontier {
     };
     put(world.nodes.data(), nodes_ * sizeof(ReplicaNumber));
     put(&world.history, sizeof world.history);
-    put(world.used.data(), world.used.size());
+    put(&world.used, sizeof world.used);
     std::byte* const count = at++;
     std::uint8_t messages = 0;
     for (std::size_t slot = 0; slot < slots_; ++slot) {
@@ -67,7 +67,7 @@ class Frontier {
     };
     get(world.nodes.data(), nodes_ * sizeof(ReplicaNumber));
     get(&world.history, sizeof world.history);
-    get(world.used.data(), world.used.size());
+    get(&world.used, sizeof world.used);
     for (auto messages = static_cast<std::uint8_t>(*at++); messages > 0; --messages) {
       std::uint8_t slot = 0;
       get(&slot, 1);

@@ -18,11 +18,12 @@
 // - CheckQuorum is one step: its timer fires twice in a row without an answer in between. Whether somebody answered since
 //   it fired last is then seen by nothing else, and left out of the state.
 // - Symmetry: states that differ only in who is who are visited once. Each state is hashed under every permutation of the
-//   nodes, the least hash is its fingerprint. The core treats ids alike (normal_form.h says why); bounds do, too.
+//   nodes, the least hash is its fingerprint. The core treats ids alike (normal_form.h says why); most bounds do, too
+//   (Bounds::is_symmetric).
 //
 // explorer_test.cc holds each against searches without it: the same sets of nodes' states are reached (or, where
 // lasting_search.h says so, of all that the judge looks at), and the same violations. What was left out on purpose is said by Bounds: reordering, loss and crashes are as free as they say there;
-// membership changes, transfers of leadership and the notice timer (what it sends a heartbeat sends, too) are not explored. Of
+// the notice timer (what it sends a heartbeat sends, too) and pauses of commits (a commit may be late anyway) are not explored. Of
 // damage there are bodies that rot and bodies that a crash tears (Bounds::rots, torn), and disks that are lost, not identities
 // or hard states; a damaged body may come back at any time, which is more than can happen.
 //

@@ -91,6 +91,20 @@ TEST(Explorer, ReductionsOfALastingNetworkLoseNothing) {
   expect_all_reach_the_same(bounds);
 }
 
+// What is stale, or alike, among fixed voters that elect by their timers could matter where leaders do more.
+TEST(Explorer, ReductionsLoseNothingOfWhatLeadersAreTold) {
+  for (const auto bound : {&Bounds::changes, &Bounds::transfers, &Bounds::resets, &Bounds::stalls}) {
+    Bounds bounds = small(2, 2);
+    bounds.slow_disks = 1;
+    bounds.*bound = 2;
+    expect_all_reach_the_same(bounds);
+  }
+  Bounds bounds = small(3, 2);
+  bounds.entries = 0;
+  bounds.transfers = 1;
+  expect_all_reach_the_same(bounds);
+}
+
 // By shape, the depth that the search had claimed when it met it first.
 std::map<std::uint64_t, std::size_t> depths_of_shapes(const Bounds& bounds, const Reductions& reductions,
                                                       std::uint64_t& states) {
@@ -422,7 +436,8 @@ TEST(Playback, ActsSurviveBeingWritten) {
     act.move.kind = static_cast<MoveKind>(kind);
     if (act.move.kind == MoveKind::propose || act.move.kind == MoveKind::read) act.move.number = 2;
     if (act.move.kind == MoveKind::rot || act.move.kind == MoveKind::repair) act.move.number = 3;
-    if (act.move.kind == MoveKind::transfer) act.move.number = 1;
+    if (act.move.kind == MoveKind::transfer || act.move.kind == MoveKind::reset) act.move.number = 1;
+    if (act.move.kind == MoveKind::enter_joint || act.move.kind == MoveKind::set_voters) act.move.number = 31;
     if (act.move.kind == MoveKind::crash) act.move.appends = act.move.torn = 1;
   }
   for (const ActKind kind : {ActKind::deliver, ActKind::deliver_and_keep, ActKind::lose})
@@ -432,6 +447,15 @@ TEST(Playback, ActsSurviveBeingWritten) {
     ASSERT_TRUE(read) << to_text(act);
     EXPECT_EQ(to_text(*read), to_text(act));
   }
+}
+
+// A counterexample could become unreadable with each new bound.
+TEST(Playback, BoundsThatAreOffNeedNotBeNamed) {
+  auto map = Bounds().to_map();
+  map.erase("changes");
+  EXPECT_TRUE(Bounds::from_map(map) == Bounds());
+  map.erase("nodes");
+  EXPECT_FALSE(Bounds::from_map(map));
 }
 
 // Traces come from strangers: what cannot be must be refused, not played.

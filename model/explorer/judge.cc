@@ -64,21 +64,25 @@ Finding commit(History& history, Nodes nodes, std::size_t node, std::uint8_t bef
   const Facts& mover = *nodes[node];
   if (mover.commit > mover.length)
     return model::violation("core", "node ", named(node), " committed more than its log holds");
+  // Who commits its own removal steps down in the same move.
+  const bool led = mover.role == Role::leader || (!mover.voters.all()[node] && mover.term <= kTermsMax &&
+                                                  history.leader[mover.term] == named(node));
   for (std::size_t i = before; i < mover.commit; ++i) {
     if (i < history.count) {
       if (mover.log[i] == history.committed[i]) continue;
       return model::violation("state-machine-safety", "node ", named(node),
                               " committed another entry at index ", i + 1, " than others before");
     }
-    if (mover.role != Role::leader)
+    if (!led)
       return model::violation("commit-own-term", "node ", named(node), " heard of the commit of entry ",
                               i + 1, ", and no leader committed it");
     history.committed[i] = mover.log[i];
     history.committed_in[i] = mover.term;
+    history.committed_by[i] = mover.voters;
     history.count = static_cast<std::uint8_t>(i + 1);
     if (auto wrong = later_leaders_hold(history, nodes, i, mover.term)) return wrong;
   }
-  if (mover.role == Role::leader && mover.commit > before && mover.log[mover.commit - 1] / 16 != mover.term)
+  if (led && mover.commit > before && mover.log[mover.commit - 1] / 16 != mover.term)
     return model::violation("commit-own-term", "node ", named(node), " committed entry ",
                             std::uint64_t{mover.commit}, " of an earlier term by counting copies");
   return {};
@@ -86,13 +90,14 @@ Finding commit(History& history, Nodes nodes, std::size_t node, std::uint8_t bef
 
 Finding on_majority(const History& history, Nodes nodes) {
   for (std::size_t i = 0; i < history.count; ++i) {
-    std::size_t copies = 0;
-    for (const Facts* node : nodes) {
-      if (i < node->kept && node->disk[i] == history.committed[i]) ++copies;
-    }
-    if (copies > nodes.size() / 2) continue;
-    return model::violation("durability", "entry ", i + 1, " is committed and durable on ", copies, " of ",
-                            nodes.size(), " nodes");
+    NodeSet copies;
+    for (std::size_t node = 0; node < nodes.size(); ++node)
+      copies[node] = i < nodes[node]->kept && nodes[node]->disk[i] == history.committed[i];
+    const Voters voters = history.committed_by[i];
+    if (voters.have_quorum_in(copies)) continue;
+    return model::violation("durability", "entry ", i + 1, " is committed and durable on ",
+                            (copies & voters.all()).count(), " of ", voters.all().count(), " voters",
+                            voters.outgoing == 0 ? "" : ", no majority of each half");
   }
   return {};
 }
@@ -111,6 +116,7 @@ Facts facts_of(const Replica& replica) {
   facts.commit = static_cast<std::uint8_t>(core.commit().value);
   facts.term = static_cast<std::uint8_t>(core.term().value);
   facts.role = core.role();
+  facts.voters = replica.voters();
   return facts;
 }
 

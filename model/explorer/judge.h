@@ -8,9 +8,9 @@
 //   log-matching          two logs agree on an entry and not on all before it (Raft §5.3)
 //   state-machine-safety  another entry was committed at this index
 //   commit-own-term       a leader committed an entry of an earlier term by counting (§5.4.2), or others before it
-//   durability            a committed entry is not durable on a majority
+//   durability            a committed entry is not durable on a quorum of the voters that committed it
 //   stale-read            a read misses what was committed before it was asked (thesis §6.4)
-//   core                  one of the core's own invariants (node/raft/invariants.h), or of its contract with its disk
+//   core                  one of the core's own invariants (node/raft/invariants.h), of its contract with its disk, or of step_rules.h
 //   assertion             an assertion of the core
 //
 // O(nodes · log) where a log or a commit index changed, else nothing.
@@ -30,6 +30,7 @@ inline constexpr std::uint32_t kReadsMax = 2;
 struct History {
   CodeLog committed{};                               // by any node, from index 1
   std::array<std::uint8_t, kLogMax> committed_in{};  // the term of the leader that committed it
+  std::array<Voters, kLogMax> committed_by{};        // those that its log named then
   std::uint8_t count = 0;
   std::array<std::uint8_t, kTermsMax + 1> leader{};  // by term: node id; 0: none
   std::array<std::uint8_t, kReadsMax>
@@ -46,6 +47,7 @@ struct Facts {
   std::uint8_t commit = 0;
   std::uint8_t term = 0;
   Role role{};
+  Voters voters;
 };
 [[nodiscard]] Facts facts_of(const Replica& replica);
 

@@ -9,8 +9,8 @@ namespace reel::explorer {
 
 inline bool KnownStates::dominates(const Known& one, const Known& other) const {
   if ((other.mark & ~one.mark) != 0) return false;
-  bool more = (one.alone & ~other.alone) != 0;
-  for (std::size_t i = 0; i < kBudgets; ++i) more |= one.used[i] > other.used[i];
+  bool more = false;
+  for (std::size_t i = 0; i < kBudgets; ++i) more |= one.used.counts[i] > other.used.counts[i];
   return !more && sets_.includes(one.sent, other.sent);
 }
 

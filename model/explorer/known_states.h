@@ -3,12 +3,11 @@
 // messages of hardly any but the one that answers it.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <vector>
 
 #include "model/explorer/message_sets.h"
-#include "model/explorer/world.h"
+#include "model/explorer/own_moves.h"
 
 namespace reel::explorer {
 
@@ -16,8 +15,8 @@ namespace reel::explorer {
 struct Sighting {
   std::uint64_t key = 0;  // of all that must be equal; not 0
   SetNumber sent = 0;
-  std::array<std::uint8_t, kBudgets> used{};  // of the bounds
-  std::uint8_t alone = 0;                     // a bit for each node that is in contact with nobody
+  Used used;
+  std::uint8_t in_contact = 0;  // a bit for each node that is, with its leader
 };
 
 class KnownStates {
@@ -45,9 +44,8 @@ class KnownStates {
 
  private:
   struct Known {
-    std::uint64_t mark = 0;  // of its messages
-    std::array<std::uint8_t, kBudgets> used{};
-    std::uint8_t alone = 0;
+    std::uint64_t mark = 0;  // of its messages, and below that Sighting::in_contact
+    Used used;
     SetNumber sent = 0;
     std::uint32_t number = 0;
   };
@@ -57,7 +55,7 @@ class KnownStates {
   };
 
   Known known_of(const Sighting& sighting) const {
-    return {sets_.mark(sighting.sent), sighting.used, sighting.alone, sighting.sent};
+    return {sets_.mark(sighting.sent) << kNodesMax | sighting.in_contact, sighting.used, sighting.sent};
   }
   bool dominates(const Known& one, const Known& other) const;
   // Where the key is, or would be.

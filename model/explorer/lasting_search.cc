@@ -26,11 +26,9 @@ struct State {
   std::array<ReplicaNumber, kNodesMax> nodes{};
   std::uint32_t history = 0;
   SetNumber sent = 0;
-  std::array<std::uint8_t, kBudgets> used{};
+  Used used;
   std::uint32_t number = 0;  // in order of discovery
 
-  std::uint8_t& of(Budget budget) { return used[static_cast<std::size_t>(budget)]; }
-  std::uint8_t of(Budget budget) const { return used[static_cast<std::size_t>(budget)]; }
   // As words, because this is asked of every successor.
   using Words = std::array<std::uint32_t, kNodesMax + 3 + kBudgets / 4>;
   friend bool operator==(const State& one, const State& other) {
@@ -105,14 +103,13 @@ class LastingSearch {
       : bounds_(bounds),
         limits_(limits),
         reductions_(reductions),
+        own_moves_(bounds, reductions.lazy_contact),
         steps_(bounds, true),
         histories_(steps_),
         sets_(bounds, steps_),
         reactions_(steps_, sets_),
         known_(sets_),
         dead_ends_(bounds, steps_, histories_) {
-    for (std::size_t budget = 0; budget < kBudgets; ++budget)
-      most_[budget] = most_of(bounds, static_cast<Budget>(budget));
     // A node without memory begins at term 0 again.
     if (bounds.wipes > 0) reductions_.stale_messages = reductions_.refusals = false;
   }
@@ -143,18 +140,11 @@ class LastingSearch {
   };
 
   State initial();
-  bool has(const State& state, Budget budget) const {
-    return state.of(budget) < most_[static_cast<std::size_t>(budget)];
-  }
   void expand(const State& state, SleepSet asleep);
   void moves(const State& state, std::uint32_t node, const ReplicaInfo& info);
-  void crashes(const State& state, std::uint32_t node, const ReplicaInfo& info);
   void lose_power(const State& from, const State& state, std::uint32_t node);
   void deliveries(const State& state, std::uint32_t node, const ReplicaInfo& info);
   bool is_judged(const State& state, const Step& step);
-  void plan_move(const State& state, const Step& step) {
-    if (!asleep_.holds(step.node) || is_judged(state, step)) plan(state, step);
-  }
   void plan(const State& state, const Step& step) {
     successors_.push_back({state, step, 0, false, {}, {}});
     successors_.back().state.number = 0;
@@ -199,7 +189,7 @@ class LastingSearch {
   Bounds bounds_;
   Limits limits_;
   Reductions reductions_;
-  std::array<std::uint32_t, kBudgets> most_{};  // of each budget
+  OwnMoves own_moves_;
   Steps steps_;
   Histories histories_;
   MessageSets sets_;
@@ -268,7 +258,7 @@ std::size_t LastingSearch::canonical(const State& state, std::uint64_t& key) con
     best = permutation;
   }
   // Proposals and reads are numbered: another number is another content.
-  key = mixed(least + mixed(state.of(Budget::proposals) * 256u + state.of(Budget::reads) + 1u));
+  key = mixed(least + mixed(state.used.of(Budget::proposals) * 256u + state.used.of(Budget::reads) + 1u));
   if (key == 0) key = 1;
   return best;
 }
@@ -279,8 +269,8 @@ Sighting LastingSearch::sighting_of(const State& state) {
   sighting.sent = sets_.renamed(state.sent, permutation);
   sighting.used = state.used;
   for (std::uint32_t node = 0; node < bounds_.nodes; ++node) {
-    if (!steps_.heeds_contact(state.nodes[node]))
-      sighting.alone |= static_cast<std::uint8_t>(1u << steps_.name_of(permutation, node));
+    if (steps_.heeds_contact(state.nodes[node]))
+      sighting.in_contact |= static_cast<std::uint8_t>(1u << steps_.name_of(permutation, node));
   }
   return sighting;
 }
@@ -322,16 +312,15 @@ void LastingSearch::expand(const State& state, SleepSet asleep) {
     return;
   }
   asleep_ = asleep;
-  if (has(state, Budget::power_losses)) {
+  if (own_moves_.has(state.used, Budget::power_losses)) {
     State next = state;
-    ++next.of(Budget::power_losses);
+    next.used.spend(Budget::power_losses);
     lose_power(state, next, 0);
   }
   take_at_hand(state.sent);
   for (std::uint32_t node = 0; node < bounds_.nodes && !violation_; ++node) {
     const ReplicaInfo info = steps_.info(state.nodes[node]);
     moves(state, node, info);
-    if (has(state, Budget::crashes)) crashes(state, node, info);
     deliveries(state, node, info);
   }
   take_steps(state);
@@ -399,68 +388,12 @@ void LastingSearch::keep_new_ones(const State& from) {
 }
 
 void LastingSearch::moves(const State& state, std::uint32_t node, const ReplicaInfo& info) {
-  const auto place = static_cast<std::uint8_t>(node);
-  const auto free = [&](MoveKind kind) {
-    if (info.may(kind)) plan_move(state, {place, false, Steps::simple(kind)});
-  };
-  const auto bounded = [&](MoveKind kind, Budget budget, bool numbered) {
-    if (!info.may(kind) || !has(state, budget)) return;
-    State next = state;
-    const std::uint32_t number = ++next.of(budget);
-    plan_move(next, {place, false, Steps::simple(kind, numbered ? number : 0)});
-  };
-  free(MoveKind::append_durable);
-  free(MoveKind::hard_state_durable);
-  if (!reductions_.lazy_contact) free(MoveKind::forget_leader);
-  if (bounds_.pre_campaigns == 0) {
-    free(MoveKind::campaign);
-  } else {
-    bounded(MoveKind::campaign, Budget::pre_campaigns, false);
+  for (const OwnMove& move : own_moves_.of(info, state.used)) {
+    const Step taken{static_cast<std::uint8_t>(node), false, move.code};
+    if (asleep_.holds(node) && !is_judged(state, taken)) continue;
+    plan(state, taken);
+    successors_.back().state.used = move.used;
   }
-  bounded(MoveKind::heartbeat, Budget::heartbeats, false);
-  bounded(MoveKind::lose_quorum, Budget::step_downs, false);
-  bounded(MoveKind::propose, Budget::proposals, true);
-  bounded(MoveKind::read, Budget::reads, true);
-  if (info.may_compact && has(state, Budget::snapshots)) {
-    State next = state;
-    ++next.of(Budget::snapshots);
-    plan_move(next, {place, false, Steps::simple(MoveKind::compact)});
-  }
-  if (has(state, Budget::wipes)) {
-    State next = state;
-    ++next.of(Budget::wipes);
-    plan_move(next, {place, false, Steps::simple(MoveKind::wipe)});
-  }
-  for (std::uint32_t index = 1; index <= info.facts.length; ++index) {
-    if (info.is_damaged(index)) plan_move(state, {place, false, Steps::simple(MoveKind::repair, index)});
-    if (!info.may_rot(index) || !has(state, Budget::rots)) continue;
-    State next = state;
-    ++next.of(Budget::rots);
-    plan_move(next, {place, false, Steps::simple(MoveKind::rot, index)});
-  }
-}
-
-// Whatever a crash may leave of what is not synced: visit(move, whether it tears entries).
-template <class Visit>
-void for_each_crash(const ReplicaInfo& info, bool tears, const Visit& visit) {
-  for (std::uint32_t appends = 0; appends <= info.appends; ++appends) {
-    for (std::uint32_t saves = 0; saves <= info.saves; ++saves) {
-      for (std::uint32_t mark = 0; mark <= (info.may_mark ? 1u : 0u); ++mark) {
-        for (std::uint32_t torn = 0; torn <= (tears ? info.torn_max(appends) : 0u); ++torn)
-          visit(Steps::crash(appends, saves, mark != 0, torn), torn > 0);
-      }
-    }
-  }
-}
-
-void LastingSearch::crashes(const State& state, std::uint32_t node, const ReplicaInfo& info) {
-  State whole = state;
-  ++whole.of(Budget::crashes);
-  State torn = whole;
-  ++torn.of(Budget::torn);
-  for_each_crash(info, has(state, Budget::torn), [&](MoveCode crash, bool tears) {
-    plan_move(tears ? torn : whole, {static_cast<std::uint8_t>(node), false, crash});
-  });
 }
 
 // From this node on: one crash right after the other, with nothing but answers in between. Ways to crash that leave the same
@@ -474,14 +407,15 @@ void LastingSearch::lose_power(const State& from, const State& state, std::uint3
     return show_power_lost(state);
   }
   std::vector<ReplicaNumber> left;
-  const ReplicaInfo info = steps_.info(state.nodes[node]);
-  for_each_crash(info, has(state, Budget::torn), [&](MoveCode crash, bool tears) {
+  std::vector<OwnMove> crashes;
+  own_moves_.add_crashes(steps_.info(state.nodes[node]), state.used, crashes);
+  for (const auto& [crash, used] : crashes) {
     if (violation_) return;
     const Transition crashed = steps_.transition(state.nodes[node], crash);
-    if (crashed.violation == 0 && std::ranges::find(left, crashed.next) != left.end()) return;
+    if (crashed.violation == 0 && std::ranges::find(left, crashed.next) != left.end()) continue;
     left.push_back(crashed.next);
     State next = state;
-    if (tears) ++next.of(Budget::torn);
+    next.used = used;
     const Step taken{static_cast<std::uint8_t>(node), false, crash};
     if (!step(next, taken)) {
       broken_ = {origin_of(from.number, fallen_), taken};
@@ -490,7 +424,7 @@ void LastingSearch::lose_power(const State& from, const State& state, std::uint3
     fallen_.push_back(taken);
     lose_power(from, next, node + 1);
     fallen_.pop_back();
-  });
+  }
 }
 
 void LastingSearch::deliveries(const State& state, std::uint32_t node, const ReplicaInfo& info) {
@@ -601,7 +535,8 @@ std::optional<model::Violation> LastingSearch::judge_move(State& state, const St
   const bool reads = Steps::kind_of(taken.move) == MoveKind::read;
   if (!transition.judged && !reads) return {};
   History history = histories_.at(state.history);
-  if (reads) history.asked_at[state.of(Budget::reads) - 1u] = static_cast<std::uint8_t>(history.count + 1);
+  if (reads)
+    history.asked_at[state.used.of(Budget::reads) - 1u] = static_cast<std::uint8_t>(history.count + 1);
   std::array<const Facts*, kNodesMax> facts{};
   for (std::uint32_t node = 0; node < bounds_.nodes; ++node)
     facts[node] = &steps_.info(state.nodes[node]).facts;
@@ -811,7 +746,7 @@ std::vector<Act> LastingSearch::path() {
   for (const Step& one : taken) {
     add_acts(steps_, one.node, one.move, one.forgets, ActKind::deliver_and_keep, acts);
     // The bounds were kept when the path was found; what judges reads needs to know which one it is.
-    if (Steps::kind_of(one.move) == MoveKind::read) ++state.of(Budget::reads);
+    if (Steps::kind_of(one.move) == MoveKind::read) state.used.spend(Budget::reads);
     if (!step(state, one)) break;
   }
   told_ = nullptr;

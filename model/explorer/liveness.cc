@@ -22,6 +22,20 @@ bool has_entry(const Replica& node, EntryId entry) {
   return entry.index.value <= node.disk().size() && node.disk()[entry.index.value - 1].id() == entry;
 }
 
+// Of its log, from this index on, if it has that entry there; index 0: the first ones and all that follow.
+std::vector<Voters> voters_since(const Replica& node, Index index, Code code, const Bounds& bounds) {
+  std::vector<Voters> all;
+  if (index == Index()) all.push_back(first_voters(bounds));
+  for (const auto part : {node.covered(), node.core().log()}) {
+    for (const EntryIdentity& entry : part) {
+      const auto voters = voters_of(entry);
+      if (voters && (!all.empty() || (entry.index == index && code_of(entry) == code)))
+        all.push_back(*voters);
+    }
+  }
+  return all;
+}
+
 Move move_of_kind(MoveKind kind, std::uint64_t number = 0) {
   Move move;
   move.kind = kind;
@@ -32,7 +46,8 @@ Move move_of_kind(MoveKind kind, std::uint64_t number = 0) {
 // The nodes that are left, and the one schedule.
 class Calm {
  public:
-  Calm(const Bounds& bounds, std::vector<Replica> nodes) : bounds_(bounds), nodes_(std::move(nodes)) {
+  Calm(const Bounds& bounds, std::vector<Replica> nodes, NodeSet healed)
+      : bounds_(bounds), nodes_(std::move(nodes)), healed_(healed) {
     bounds_.terms = UINT32_MAX;
     bounds_.pre_campaigns = 1;
     for (const Replica& node : nodes_) last_term_ = std::max(last_term_, node.core().term());
@@ -52,16 +67,22 @@ class Calm {
   bool fetch(Replica& node);
   void rest();
   bool settle();
+  void mind(Replica& leads);
+  void disturb();
   void hand_over();
   Replica* leader();
   bool is_settled();
   bool is_excused() const;
   bool can_bring(EntryId entry) const;
-  bool can_rule_out(EntryId entry) const;
+  bool can_rule_out(EntryId entry, NodeSet half) const;
+  bool cannot_readmit() const;
+  bool cannot_resolve(const raft::Core& core) const;
   void fail(const char* what);
 
   Bounds bounds_;
   std::vector<Replica> nodes_;
+  NodeSet healed_;
+  Index common_;    // all members hold the log up to here, and their leader has heard so
   Term last_term_;  // in which the silent may have said anything to these
   std::deque<Flight> flights_;
   int moves_ = 0;
@@ -78,10 +99,19 @@ bool Calm::make(Replica& node, const Move& move) {
                               ", after healing: ", outcome ? outcome->violation : outcome.error());
     return false;
   }
-  for (Replica::Sent& sent : outcome->sent) flights_.push_back({id, std::move(sent)});
-  if (nodes_.size() < bounds_.nodes && node.core().term() > last_term_ && node.core().lost())
+  for (Replica::Sent& sent : outcome->sent) {
+    const auto* append = std::get_if<AppendRequest>(&sent.message.body);
+    if (append != nullptr && !append->entries.empty() && append->previous.index < common_ &&
+        healed_[sent.to.value - 1])
+      fail("send each other entries that all of them have");
+    flights_.push_back({id, std::move(sent)});
+  }
+  if (node.core().term() > last_term_ && node.core().lost() && (node.voters().all() & ~healed_).any())
     fail("call an entry lost that a silent one may have");
   if (++moves_ == kMovesMax) fail("never come to rest");
+  if (outcome->became_leader && common_ != Index()) {
+    for (const Replica& other : nodes_) make(node, move_of_kind(MoveKind::reset, id_of(other).value));
+  }
   return true;
 }
 
@@ -114,7 +144,7 @@ void Calm::rest() {
     return make(node, move_of_kind(MoveKind::hard_state_durable)) ||
            make(node, move_of_kind(MoveKind::append_durable));
   };
-  const auto fetches = [this](Replica& node) { return !wrong_ && fetch(node); };
+  const auto fetches = [this](Replica& node) { return fetch(node); };
   while (std::ranges::any_of(nodes_, writes) || deliver() || std::ranges::any_of(nodes_, fetches)) {
   }
 }
@@ -127,9 +157,11 @@ Replica* Calm::leader() {
 
 bool Calm::is_settled() {
   const Replica* const leads = leader();
-  return leads != nullptr && leads->core().has_committed_in_term() &&
+  return leads != nullptr && leads->core().has_committed_in_term() && leads->voters().outgoing == 0 &&
+         leads->core().transfer_target() == NodeId() &&
          std::ranges::all_of(nodes_, [leads](const Replica& node) {
            const raft::Core& core = node.core();
+           if (!leads->core().configuration().is_member(id_of(node))) return core.role() != Role::leader;
            const raft::Progress* known = leads->core().progress_of(id_of(node));
            if (known != nullptr && (known->forgot || known->match != core.last_index())) return false;
            return core.leader() == id_of(*leads) && core.condition() == raft::Condition::normal &&
@@ -145,24 +177,51 @@ bool Calm::settle() {
       make_everywhere(MoveKind::heartbeat);
       if (wrong_ || is_settled()) return !wrong_;
     }
-    // Who cannot begin makes room by itself.
-    if (Replica* leads = leader(); leads != nullptr && leads->core().resolving())
-      make(*leads, move_of_kind(MoveKind::lose_quorum));
-    if (leader() != nullptr) continue;
+    for (Replica& node : nodes_) {
+      if (node.core().role() == Role::leader) mind(node);
+    }
+    // Who has a leader is in contact again with the next heartbeat.
     make_everywhere(MoveKind::forget_leader);
+    if (leader() != nullptr) continue;
     make(nodes_[turn % nodes_.size()], move_of_kind(MoveKind::campaign));
     rest();
   }
   return false;
 }
 
+// What a leader's quorum timer and its host come to. Who cannot begin makes room by itself.
+void Calm::mind(Replica& leads) {
+  const Voters voters = leads.voters();
+  if (leads.core().resolving() || !voters.have_quorum_in(healed_)) {
+    make(leads, move_of_kind(MoveKind::lose_quorum));
+  } else if (leads.core().transfer_target() != NodeId()) {
+    make(leads, move_of_kind(MoveKind::check_quorum));
+  } else if (voters.outgoing != 0) {
+    make(leads, move_of_kind(MoveKind::set_voters, voters.incoming));
+  }
+}
+
+void Calm::disturb() {
+  const Replica* const leads = leader();
+  for (Replica& node : nodes_) {
+    make(node, move_of_kind(MoveKind::forget_leader));
+    if (!make(node, move_of_kind(MoveKind::campaign))) continue;
+    rest();
+    make_everywhere(MoveKind::heartbeat);
+    if (leader() != leads || !is_settled()) return fail("lose their leader because one of them misses it");
+  }
+}
+
 // It takes no timer (thesis §3.10).
 void Calm::hand_over() {
   Replica* const from = leader();
-  const Replica* const to = from == &nodes_.front() ? &nodes_.back() : &nodes_.front();
+  const auto to = std::ranges::find_if(nodes_, [from](const Replica& node) {
+    return &node != from && from->core().configuration().is_voter(id_of(node));
+  });
+  if (to == nodes_.end()) return;
   make(*from, move_of_kind(MoveKind::transfer, id_of(*to).value));
   rest();
-  if (leader() != to) fail("cannot hand the lead over");
+  if (leader() != &*to) fail("cannot hand the lead over");
 }
 
 bool Calm::can_bring(EntryId entry) const {
@@ -172,10 +231,10 @@ bool Calm::can_bring(EntryId entry) const {
 }
 
 // recovery.md §4.6, by what is on the disks.
-bool Calm::can_rule_out(EntryId entry) const {
+bool Calm::can_rule_out(EntryId entry, NodeSet half) const {
   std::size_t without = 0, undecided = 0;
   for (const Replica& node : nodes_) {
-    if (has_forgotten(node)) continue;
+    if (has_forgotten(node) || !half[id_of(node).value - 1]) continue;
     if (!has_entry(node, entry)) {
       ++without;
     } else if (const raft::Fault* fault = node.core().fault_at(entry.index);
@@ -183,21 +242,41 @@ bool Calm::can_rule_out(EntryId entry) const {
       ++undecided;
     }
   }
-  return without >= raft::blocking(bounds_.nodes) || without + undecided == bounds_.nodes;
+  return without + undecided == half.count() || without >= raft::blocking(half.count());
+}
+
+bool Calm::cannot_readmit() const {
+  NodeSet remember;
+  for (const Replica& node : nodes_) remember[id_of(node).value - 1] = !has_forgotten(node);
+  const auto lacks_a_quorum = [remember](const Replica& node) {
+    return !has_forgotten(node) && !node.voters().have_quorum_in(remember);
+  };
+  return remember != healed_ &&
+         (nodes_.size() < bounds_.nodes || remember.none() || std::ranges::any_of(nodes_, lacks_a_quorum));
+}
+
+// By what this node knows of commits, and so of the voters.
+bool Calm::cannot_resolve(const raft::Core& core) const {
+  return std::ranges::any_of(core.faults(), [&](const raft::Fault& fault) {
+    const EntryId entry = core.at(fault.index)->id();
+    const auto may_have_committed = [&](const raft::ConfigurationAt& at) {
+      const Voters voters = voters_of(at.configuration);
+      return !can_rule_out(entry, voters.incoming) || !can_rule_out(entry, voters.outgoing);
+    };
+    return !can_bring(entry) &&
+           (entry.index <= core.commit() || std::ranges::any_of(core.configurations(), may_have_committed));
+  });
 }
 
 bool Calm::is_excused() const {
-  const auto forgetful = static_cast<std::size_t>(std::ranges::count_if(nodes_, has_forgotten));
-  if (forgetful > 0 && (nodes_.size() < bounds_.nodes || forgetful >= raft::blocking(bounds_.nodes)))
-    return true;
   // What the most recent log lacks is not committed, and only has to be overwritten.
-  const raft::Core& best = std::ranges::max_element(nodes_, {}, [](const Replica& node) {
-                             return std::pair(!has_forgotten(node), node.core().last_id());
-                           })->core();
-  return std::ranges::any_of(best.faults(), [&](const raft::Fault& fault) {
-    const EntryId entry = best.at(fault.index)->id();
-    return !can_bring(entry) && !can_rule_out(entry);
-  });
+  const auto recency = [](const Replica& node) {
+    return std::pair(!has_forgotten(node), node.core().last_id());
+  };
+  const auto best = recency(*std::ranges::max_element(nodes_, {}, recency));
+  return cannot_readmit() || std::ranges::any_of(nodes_, [&](const Replica& node) {
+           return recency(node) == best && cannot_resolve(node.core());
+         });
 }
 
 void Calm::fail(const char* what) {
@@ -227,11 +306,29 @@ std::optional<model::Violation> Calm::judge(const History& history) {
     return model::violation("leader-completeness", "the healed nodes agree on a log without entry ", i + 1,
                             ", which was committed");
   }
-  hand_over();
+  common_ = leader()->core().last_index();
+  disturb();
+  if (!wrong_) hand_over();
   return wrong_;
 }
 
 }  // namespace
+
+bool are_a_quorum(const Bounds& bounds, std::span<const Replica* const> nodes, NodeSet healed,
+                  const History& history) {
+  std::size_t last = history.count;
+  while (last > 0 && history.committed[last - 1] % 16 != kConfigurationNumber) --last;
+  const Code code = last == 0 ? Code() : history.committed[last - 1];
+  bool known = false;
+  for (std::size_t node = 0; node < nodes.size(); ++node) {
+    if (!healed[node]) continue;
+    for (const Voters voters : voters_since(*nodes[node], Index(last), code, bounds)) {
+      if (!voters.have_quorum_in(healed)) return false;
+      known = true;
+    }
+  }
+  return known;
+}
 
 std::optional<model::Violation> judge_liveness(const Bounds& bounds, std::span<const Replica* const> nodes,
                                                NodeSet healed, const History& history) {
@@ -239,8 +336,8 @@ std::optional<model::Violation> judge_liveness(const Bounds& bounds, std::span<c
   for (std::size_t node = 0; node < nodes.size(); ++node) {
     if (healed[node]) left.push_back(*nodes[node]);
   }
-  REEL_CHECK(left.size() >= raft::majority(bounds.nodes));
-  return Calm(bounds, std::move(left)).judge(history);
+  REEL_CHECK(!left.empty());
+  return Calm(bounds, std::move(left), healed).judge(history);
 }
 
 }  // namespace reel::explorer

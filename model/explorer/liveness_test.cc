@@ -58,6 +58,43 @@ TEST(Liveness, NoStateIsADeadEnd) {
   expect_no_dead_end({.nodes = 2, .entries = 1, .crashes = 0, .in_flight = 1, .slow_disks = 0});
 }
 
+// A transfer, a new connection, a stalled disk or a full window could.
+TEST(Liveness, NoMoveOfALeaderIsADeadEnd) {
+  for (const auto bound :
+       {&Bounds::transfers, &Bounds::resets, &Bounds::stalls, &Bounds::window, &Bounds::batch}) {
+    Bounds bounds{.nodes = 2, .crashes = 0};
+    const std::uint64_t without = explore(bounds).progress.states;
+    bounds.*bound = 1;
+    EXPECT_NE(explore(bounds).progress.states, without);
+    expect_no_dead_end(bounds);
+  }
+}
+
+// Two quorums could miss each other while the voters change, or none be left that can elect.
+TEST(Changes, AnyVotersBecomeAnyOthers) {
+  Bounds bounds{.entries = 0, .crashes = 0, .slow_disks = 0, .changes = 2};
+  EXPECT_EQ(explore(bounds).end, End::exhausted);
+  bounds.spares = bounds.learners = 1;
+  expect_no_dead_end(bounds);
+}
+
+// A leader that cuts a torn configuration entry could need the voters of the one before, and send them nothing.
+TEST(Changes, ATornOneIsTakenBack) {
+  expect_no_dead_end({.nodes = 2, .entries = 0, .torn = 1, .changes = 2});
+}
+
+// A candidate could go on when a snapshot has told it that it is no voter.
+TEST(Changes, ASnapshotEndsTheCampaignOfWhoWasRemoved) {
+  expect_no_dead_end(
+      {.nodes = 2, .entries = 0, .crashes = 0, .snapshots = 1, .slow_disks = 0, .changes = 3, .learners = 1});
+}
+
+// A node without memory could wait for ever, because all had answered before they were a quorum.
+TEST(Changes, WhoForgotIsReadmittedByOtherVoters) {
+  expect_no_dead_end(
+      {.terms = 1, .entries = 0, .crashes = 0, .wipes = 1, .slow_disks = 0, .changes = 1, .spares = 1});
+}
+
 // An entry that was acknowledged and has rotted could be cut, because a restart takes it for torn.
 TEST(Liveness, WhatOnlySeemsTornIsKept) {
   Bounds bounds{.terms = 1, .entries = 0, .rots = 1, .slow_disks = 0};

@@ -11,9 +11,9 @@ namespace reel::explorer {
 namespace {
 
 constexpr std::array<const char*, kMoveKindMax + 1> kMoveNames{
-    "",        "receive", "campaign", "heartbeat",     "lose-quorum", "forget-leader",
-    "propose", "read",    "durable",  "durable-state", "crash",       "rot",
-    "repair",  "compact", "wipe",     "transfer"};
+    "",     "receive",  "campaign",      "heartbeat", "lose-quorum", "forget-leader", "propose",
+    "read", "durable",  "durable-state", "crash",     "rot",         "repair",        "compact",
+    "wipe", "transfer", "reset",         "stall",     "enter-joint", "set-voters",    "check-quorum"};
 constexpr const char* kDeliver = "deliver";
 constexpr const char* kKeep = "deliver-and-keep";
 constexpr const char* kLose = "lose";
@@ -49,9 +49,11 @@ std::optional<MoveKind> kind_of(std::string_view name) {
   return {};
 }
 
+bool is_change(MoveKind kind) { return kind == MoveKind::enter_joint || kind == MoveKind::set_voters; }
+
 bool is_numbered(MoveKind kind) {
   return kind == MoveKind::propose || kind == MoveKind::read || kind == MoveKind::rot ||
-         kind == MoveKind::repair || kind == MoveKind::transfer;
+         kind == MoveKind::repair || kind == MoveKind::transfer || kind == MoveKind::reset || is_change(kind);
 }
 
 // In rising order.
@@ -77,7 +79,7 @@ bool parse_details(Words& words, Act& act) {
     return true;
   }
   if (is_numbered(act.move.kind)) {
-    const auto which = number(words.next(), kLogMax);
+    const auto which = number(words.next(), is_change(act.move.kind) ? (1u << kNodesMax) - 1 : kLogMax);
     act.move.number = static_cast<std::uint8_t>(which.value_or(0));
     return which && *which > 0;
   }
@@ -170,11 +172,13 @@ std::expected<Playback::Done, std::string> Playback::play(const Act& act) {
       if (!bounded || proposals_++ >= bounds_.entries)
         return std::unexpected("that is more than clients propose within its bounds");
     }
+    if (is_change(act.move.kind) && changes_++ >= bounds_.changes)
+      return std::unexpected("that is more changes of the voters than its bounds allow");
     move(act.node, act.move, done);
   } else if (act.kind == ActKind::heal) {
-    if (act.healed.count() <= replicas_.size() / 2) return std::unexpected("they are no majority");
     std::vector<const Replica*> nodes(replicas_.size());
     std::ranges::transform(replicas_, nodes.begin(), [](const Replica& each) { return &each; });
+    if (!are_a_quorum(bounds_, nodes, act.healed, history_)) return std::unexpected("they are no majority");
     violation_ = judge_liveness(bounds_, nodes, act.healed, history_);
   } else {
     const auto at = std::find_if(flights_.begin(), flights_.end(), [&](const Flight& flight) {

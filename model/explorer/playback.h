@@ -67,6 +67,7 @@ class Playback {
   History history_;
   std::optional<model::Violation> violation_;
   std::uint32_t proposals_ = 0;
+  std::uint32_t changes_ = 0;
   std::uint64_t chain_ = 0;
 };
 

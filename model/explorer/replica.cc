@@ -4,17 +4,12 @@
 
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
+#include "model/explorer/step_rules.h"
 
 namespace reel::explorer {
 namespace {
 
 constexpr GroupId kGroup{1};
-
-raft::Configuration all_voters(std::uint32_t nodes) {
-  raft::Configuration configuration;
-  for (std::uint32_t i = 1; i <= nodes; ++i) configuration.voters.push_back(NodeId(i));
-  return configuration;
-}
 
 raft::Propose proposal(std::uint8_t number) {
   // The content is its number; the core never looks into it.
@@ -119,8 +114,10 @@ std::expected<Replica::Outcome, std::string> step_guarded(Replica& replica, cons
 }
 
 Code code_of(const EntryIdentity& entry) {
-  const std::uint64_t number = entry.kind == EntryKind::empty ? 0 : entry.checksum.low;
-  REEL_CHECK(entry.term.value <= kTermsMax && number <= kProposalsMax);
+  const std::uint64_t number = entry.kind == EntryKind::empty ? 0
+                               : voters_of(entry)             ? kConfigurationNumber
+                                                              : entry.checksum.low;
+  REEL_CHECK(entry.term.value <= kTermsMax && number <= kConfigurationNumber);
   return static_cast<Code>(entry.term.value * 16 + number);
 }
 
@@ -129,7 +126,7 @@ void put_words(const PeerMessage& message, std::vector<std::uint64_t>& words) {
   std::visit(BodyWords{words}, message.body);
 }
 
-Replica::Replica(const Bounds& bounds, NodeId self) : self_(self) {
+Replica::Replica(const Bounds& bounds, NodeId self) : self_(self), first_voters_(first_voters(bounds)) {
   Outcome outcome;
   boot(bounds, outcome);
   REEL_CHECK(outcome.sent.empty() && saves_.empty());
@@ -140,12 +137,18 @@ void Replica::boot(const Bounds& bounds, Outcome& outcome, bool seems_torn) {
   options.self = self_;
   options.group = kGroup;
   options.incarnation = ++incarnation_;
+  if (bounds.window != 0) options.inflight_messages_max = bounds.window;
+  if (bounds.batch != 0) options.append_entries_max = bounds.batch;
   raft::Recovered recovered;
   recovered.hard_state = disk_hard_;
-  recovered.configuration = {Index(), all_voters(bounds.nodes)};
+  recovered.configuration = configuration_after(covered(), bounds);
   recovered.commit = disk_commit_;
   if (disk_base_ > Index()) recovered.base = covered().back().id();
   recovered.log.assign(disk_log_.begin() + static_cast<std::ptrdiff_t>(disk_base_.value), disk_log_.end());
+  for (const EntryIdentity& entry : recovered.log) {
+    if (const auto voters = voters_of(entry))
+      recovered.configurations.push_back({entry.index, configuration_of(*voters, bounds)});
+  }
   recovered.faults = disk_faults_;
   if (seems_torn) recovered.faults.back().undecided = true;
   timers_ = {};
@@ -167,10 +170,15 @@ bool Replica::allows(const Move& move, const Bounds& bounds) const {
     case MoveKind::wipe: return true;
     case MoveKind::campaign: return timer(raft::Timer::election) && core_->term().value < bounds.terms;
     case MoveKind::heartbeat: return timer(raft::Timer::heartbeat) && bounds.nodes > 1;
-    case MoveKind::lose_quorum: return timer(raft::Timer::quorum) && bounds.nodes > 1;
+    case MoveKind::lose_quorum: return timer(raft::Timer::quorum) && !voters().have_quorum_in(only(self_));
+    case MoveKind::check_quorum: return timer(raft::Timer::quorum);
     case MoveKind::forget_leader: return timer(raft::Timer::contact);
-    case MoveKind::propose: return leads;
-    case MoveKind::read: return leads;
+    case MoveKind::propose:
+    case MoveKind::read:
+    case MoveKind::reset: return leads;
+    case MoveKind::enter_joint:
+    case MoveKind::set_voters: return leads && move.number != 0 && move.number >> bounds.nodes == 0;
+    case MoveKind::stall: return leads && !appends_.empty() && core_->term().value < bounds.terms;
     case MoveKind::transfer: return leads && core_->term().value < bounds.terms;
     case MoveKind::append_durable: return !appends_.empty();
     case MoveKind::hard_state_durable: return !saves_.empty();
@@ -188,13 +196,7 @@ Replica::Outcome Replica::step(const Move& move, const Bounds& bounds) {
     give(raft::TimedOut{timer}, outcome);
   };
   switch (move.kind) {
-    case MoveKind::receive:
-      if (const auto* snapshot = std::get_if<FetchReply>(&move.message->body)) {
-        install(snapshot->entries, outcome);
-      } else {
-        give(raft::Received{move.from, *move.message}, outcome);
-      }
-      break;
+    case MoveKind::receive: receive(move.from, *move.message, bounds, outcome); break;
     case MoveKind::campaign: campaign(bounds, outcome); break;
     case MoveKind::heartbeat: fire(raft::Timer::heartbeat); break;
     case MoveKind::lose_quorum:
@@ -216,6 +218,11 @@ Replica::Outcome Replica::step(const Move& move, const Bounds& bounds) {
     case MoveKind::compact: compact(outcome); break;
     case MoveKind::wipe: wipe(bounds, outcome); break;
     case MoveKind::transfer: give(raft::Transfer{NodeId(move.number)}, outcome); break;
+    case MoveKind::reset: give(raft::PeerReset{NodeId(move.number)}, outcome); break;
+    case MoveKind::stall: give(raft::DiskFailed{}, outcome); break;
+    case MoveKind::enter_joint: give(proposal_of({move.number, voters().incoming}, bounds), outcome); break;
+    case MoveKind::set_voters: give(proposal_of({move.number, 0}, bounds), outcome); break;
+    case MoveKind::check_quorum: fire(raft::Timer::quorum); break;
   }
   if (self_.value > bounds.slow_disks) {
     while (!appends_.empty() || !saves_.empty())
@@ -232,8 +239,22 @@ Replica::Outcome Replica::step(const Move& move, const Bounds& bounds) {
 
 void Replica::give(const raft::Input& input, Outcome& outcome) {
   raft::Output out;
+  const Term before = core_->term();
   core_->step(input, out);
+  if (auto wrong = judge_step(before, input, *core_, out)) outcome.violation = *std::move(wrong);
   perform(out, outcome);
+}
+
+// Messages travel without payloads; those of configurations, which the core reads, follow from their identities.
+void Replica::receive(NodeId from, PeerMessage message, const Bounds& bounds, Outcome& outcome) {
+  if (const auto* snapshot = std::get_if<FetchReply>(&message.body))
+    return install(snapshot->entries, bounds, outcome);
+  if (auto* request = std::get_if<AppendRequest>(&message.body)) {
+    for (Entry& entry : request->entries) {
+      if (const auto voters = voters_of(entry.identity)) entry.payload = proposal_of(*voters, bounds).payload;
+    }
+  }
+  give(raft::Received{from, std::move(message)}, outcome);
 }
 
 void Replica::complete_append(Outcome& outcome) {
@@ -342,7 +363,9 @@ bool Replica::may_rot(Index index) const {
 
 bool Replica::may_seem_torn(const Bounds& bounds) const {
   const Index last(disk_log_.size());
-  return bounds.rots == 1 && bounds.nodes > 1 && last > disk_commit_ && !disk_faults_.empty() &&
+  const bool alone = voters().have_quorum_in(only(self_)) ||
+                     voters_after(disk_log_, first_voters_).have_quorum_in(only(self_));
+  return bounds.rots == 1 && !alone && last > disk_commit_ && !disk_faults_.empty() &&
          disk_faults_.back() == raft::Fault{last, false};
 }
 
@@ -372,7 +395,7 @@ void Replica::compact(Outcome& outcome) {
 }
 
 // What was being written is there before the snapshot is, for the journal is one stream; it is reported later.
-void Replica::install(const std::vector<Entry>& entries, Outcome& outcome) {
+void Replica::install(const std::vector<Entry>& entries, const Bounds& bounds, Outcome& outcome) {
   const EntryId last = entries.back().identity.id();
   if (last.index <= disk_base_) return;
   for (raft::AppendToLog& pending : appends_) {
@@ -387,7 +410,7 @@ void Replica::install(const std::vector<Entry>& entries, Outcome& outcome) {
   }
   cover(last.index);
   outcome.truncated = true;
-  give(raft::Restored{last, {Index(), core_->configuration()}}, outcome);
+  give(raft::Restored{last, configuration_after(covered(), bounds)}, outcome);
 }
 
 // ---- outputs
@@ -474,6 +497,8 @@ void Replica::judge(Outcome& outcome) {
   if (!wrong) wrong = raft::check_since(before_, *core_);
   if (!wrong) wrong = judge_timers();
   if (!wrong) wrong = judge_disk();
+  if (!wrong && voters_of(core_->configuration()) != voters())
+    wrong = "goes by other voters than its log names";
   if (!wrong) wrong = judge_answers(outcome);
   if (wrong && outcome.violation.empty()) outcome.violation = *wrong;
   before_ = raft::remember(*core_);

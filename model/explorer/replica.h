@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "model/explorer/bounds.h"
+#include "model/explorer/voters.h"
 #include "node/raft/invariants.h"
 #include "node/raft/raft.h"
 
@@ -42,13 +43,18 @@ enum class MoveKind : std::uint8_t {
   // `appends` and `saves` of the unfinished operations survive, the bodies of the last `torn` entries of these are not whole;
   // `mark`: the commit index was persisted. `torn` without `appends`: see Replica::may_seem_torn
   crash,
-  rot,       // `number`: the index of a durable entry, whose body cannot be read any more
-  repair,    // `number`: the index of a damaged entry, whose body was brought back
-  compact,   // everything committed and durable goes into a snapshot
-  wipe,      // the disk is lost, and the node boots on one that was made anew
-  transfer,  // `number`: who is to lead; no search makes this move, but liveness.h does
+  rot,           // `number`: the index of a durable entry, whose body cannot be read any more
+  repair,        // `number`: the index of a damaged entry, whose body was brought back
+  compact,       // everything committed and durable goes into a snapshot
+  wipe,          // the disk is lost, and the node boots on one that was made anew
+  transfer,      // `number`: who is to lead
+  reset,         // `number`: to whom a leader's connection is new
+  stall,         // a leader is told that its disk hangs
+  enter_joint,   // `number`: the bits of the voters that are proposed beside those there are
+  set_voters,    // likewise, in their place
+  check_quorum,  // the quorum timer fires once; no search makes this move, but liveness.h does
 };
-inline constexpr std::uint8_t kMoveKindMax = static_cast<std::uint8_t>(MoveKind::transfer);
+inline constexpr std::uint8_t kMoveKindMax = static_cast<std::uint8_t>(MoveKind::check_quorum);
 inline constexpr std::uint32_t kTornMax = 2;
 
 struct Move {
@@ -63,8 +69,9 @@ struct Move {
 };
 
 // Entries as numbers: term · 16 + the proposal's number, 0 for a leader's first entry. Two different entries of one index
-// have different codes.
+// have different codes, but for configurations of one term, which take two leaders in it.
 using Code = std::uint8_t;
+inline constexpr Code kConfigurationNumber = kProposalsMax + 1;
 using CodeLog = std::array<Code, kLogMax>;  // [0] is index 1; 0 behind the end
 [[nodiscard]] Code code_of(const EntryIdentity& entry);
 
@@ -95,6 +102,8 @@ class Replica {
   const std::vector<raft::Fault>& disk_faults() const { return disk_faults_; }
   // Those that a snapshot stands for; the core's log follows them.
   std::span<const EntryIdentity> covered() const { return std::span(disk_log_).first(disk_base_.value); }
+  // By the last configuration entry of those and the log.
+  Voters voters() const { return voters_after(core_->log(), voters_after(covered(), first_voters_)); }
   // Of the disk's log so much stays, whatever becomes of the unfinished operations.
   std::size_t disk_kept() const;
   // What it has acknowledged for good. Of a node without memory that is what it had before: it is in no quorum until it has it
@@ -126,7 +135,8 @@ class Replica {
   void repair(Index index, Outcome& outcome);
   void compact(Outcome& outcome);
   void wipe(const Bounds& bounds, Outcome& outcome);
-  void install(const std::vector<Entry>& entries, Outcome& outcome);
+  void receive(NodeId from, PeerMessage message, const Bounds& bounds, Outcome& outcome);
+  void install(const std::vector<Entry>& entries, const Bounds& bounds, Outcome& outcome);
   void cover(Index index);
   void complete_append(Outcome& outcome);
   void complete_save(Outcome& outcome);
@@ -142,6 +152,7 @@ class Replica {
   bool timer(raft::Timer timer) const { return timers_[static_cast<std::size_t>(timer)]; }
 
   NodeId self_;
+  Voters first_voters_;
   std::optional<raft::Core> core_;
   Incarnation incarnation_;
   std::array<bool, raft::kTimers> timers_{};

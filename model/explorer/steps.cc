@@ -71,7 +71,7 @@ Steps::Steps(const Bounds& bounds, bool skeletons) : bounds_(bounds), keeps_skel
     const bool keeps_slow =
         std::all_of(names.begin(), slow_end, [&](NodeId name) { return name.value <= bounds.slow_disks; });
     if (keeps_slow) names_.push_back(names);
-  } while (std::next_permutation(names.begin(), names.end()));
+  } while (bounds.is_symmetric() && std::next_permutation(names.begin(), names.end()));
   messages_.push_back(nullptr);  // 0 is none
   message_digests_.push_back(0);
 }
@@ -83,22 +83,14 @@ ReplicaNumber Steps::initial(std::uint32_t node) { return number_of(Replica(boun
 ReplicaInfo Steps::info_of(const Replica& replica) const {
   ReplicaInfo info;
   info.facts = facts_of(replica);
-  for (const MoveKind kind :
-       {MoveKind::campaign, MoveKind::heartbeat, MoveKind::lose_quorum, MoveKind::forget_leader,
-        MoveKind::propose, MoveKind::read, MoveKind::append_durable, MoveKind::hard_state_durable}) {
-    Move move;
-    move.kind = kind;
-    if (replica.allows(move, bounds_))
-      info.moves |= static_cast<std::uint8_t>(1u << (static_cast<unsigned>(kind) - 2));
+  for (std::uint8_t kind = 1; kind <= kMoveKindMax; ++kind) {
+    if (replica.allows(move_of(simple(static_cast<MoveKind>(kind))), bounds_)) info.moves |= 1u << kind;
   }
   info.heeds_contact = replica.core().in_contact() && replica.core().role() != Role::leader;
   info.appends = static_cast<std::uint8_t>(replica.unfinished_appends());
   info.saves = static_cast<std::uint8_t>(replica.unfinished_saves());
   info.node = static_cast<std::uint8_t>(replica.core().options().self.value - 1);
   info.node_class = class_of(replica);
-  Move compact;
-  compact.kind = MoveKind::compact;
-  info.may_compact = replica.allows(compact, bounds_);
   info.may_mark = replica.may_mark();
   info.may_seem_torn = replica.may_seem_torn(bounds_);
   for (std::uint32_t index = 1; index <= info.facts.length; ++index) {

@@ -37,13 +37,12 @@ using MoveCode = std::uint32_t;
 // Everything about a replica that the search looks at.
 struct ReplicaInfo {
   Facts facts;
-  std::uint8_t moves = 0;  // a bit for each kind that needs no more than that the bounds allow it
+  std::uint32_t moves = 0;  // a bit for each kind that it allows, whatever the number
   bool heeds_contact = false;
   std::uint8_t node = 0;        // from 0
   std::uint8_t node_class = 0;  // message_sets.h
   std::uint8_t appends = 0;     // unfinished
   std::uint8_t saves = 0;
-  bool may_compact = false;
   bool may_mark = false;  // a crash may find its commit index persisted higher than before
   bool may_seem_torn = false;
   std::uint16_t damaged = 0;  // a bit for each index
@@ -54,7 +53,7 @@ struct ReplicaInfo {
   }
   bool is_damaged(std::uint32_t index) const { return (damaged >> index & 1) != 0; }
   bool may_rot(std::uint32_t index) const { return (may_rots >> index & 1) != 0; }
-  bool may(MoveKind kind) const { return (moves >> (static_cast<unsigned>(kind) - 2) & 1) != 0; }
+  bool may(MoveKind kind) const { return (moves >> static_cast<unsigned>(kind) & 1) != 0; }
 };
 
 struct Transition {
@@ -128,7 +127,8 @@ inline constexpr std::size_t kNumbersMax = UINT16_MAX - 4096;
 
 class Steps {
  public:
-  // All permutations of the nodes that keep slow disks slow are named; the identity is the first.
+  // All permutations of the nodes that keep slow disks slow are named; the identity is the first, and unless the bounds are
+  // symmetric the only one.
   Steps(const Bounds& bounds, bool skeletons);
   ~Steps();
 

@@ -1,6 +1,7 @@
 #include "model/explorer/world.h"
 
 #include <algorithm>
+#include <bit>
 #include <span>
 #include <utility>
 
@@ -16,24 +17,6 @@ constexpr std::uint64_t kFactsPurpose = 0x66;
 constexpr std::uint64_t kBudgetPurpose = 0x62;
 
 }  // namespace
-
-std::uint32_t most_of(const Bounds& bounds, Budget budget) {
-  switch (budget) {
-    case Budget::crashes: return bounds.crashes;
-    case Budget::duplicates: return bounds.duplicates;
-    case Budget::proposals: return bounds.entries;
-    case Budget::heartbeats: return bounds.heartbeats;
-    case Budget::reads: return bounds.reads;
-    case Budget::pre_campaigns: return bounds.pre_campaigns;
-    case Budget::step_downs: return bounds.step_downs;
-    case Budget::rots: return bounds.rots;
-    case Budget::torn: return bounds.torn;
-    case Budget::snapshots: return bounds.snapshots;
-    case Budget::wipes: return bounds.wipes;
-    case Budget::power_losses: return bounds.power_losses;
-  }
-  return 0;
-}
 
 model::Violation violation_of(const Steps& steps, const Transition& transition, std::uint32_t node) {
   const std::string& sentence = steps.sentence(transition);
@@ -65,6 +48,7 @@ std::uint32_t Histories::number_of(const History& history) {
     io::Hasher hash(kHistoryPurpose);
     for (const Code code : history.committed) hash.add(code);
     for (const std::uint8_t term : history.committed_in) hash.add(term);
+    hash.add(std::as_bytes(std::span(history.committed_by)));  // where nodes are renamed, all of them vote
     for (const std::uint8_t leader : history.leader) {
       hash.add(leader == 0 ? 0 : 1 + steps_.name_of(permutation, static_cast<std::uint32_t>(leader - 1)));
     }
@@ -106,6 +90,7 @@ std::uint64_t judged_shape_of(const Steps& steps, const Histories& histories,
     for (const Code code : facts.log) hash.add(code);
     for (std::size_t i = 0; i < facts.kept; ++i) hash.add(facts.disk[i]);
     hash.add(facts.kept).add(facts.commit).add(facts.term).add(facts.role == Role::leader ? 1 : 0);
+    hash.add(facts.voters.incoming).add(facts.voters.outgoing);
     seen[node] = hash.value();
   }
   std::uint64_t least = UINT64_MAX;
@@ -123,6 +108,7 @@ std::uint64_t judged_shape_of(const Steps& steps, const Histories& histories,
 Successors::Successors(const Bounds& bounds, const Reductions& reductions, Steps& steps)
     : bounds_(bounds),
       reductions_(reductions),
+      own_moves_(bounds, reductions.lazy_contact),
       steps_(steps),
       histories_(steps),
       permutations_(reductions.symmetry ? steps.permutations() : 1),
@@ -147,7 +133,8 @@ World Successors::initial() {
 
 std::uint64_t Successors::budget_weight(const World& world) const {
   std::uint64_t word = kBudgetPurpose;
-  for (const std::uint8_t used : world.used) word = mixed(word + used);
+  for (const std::uint64_t used : std::bit_cast<std::array<std::uint64_t, kBudgets / 8>>(world.used))
+    word = mixed(word + used);
   return word;
 }
 
@@ -182,82 +169,22 @@ std::uint64_t Successors::fingerprint(const World& world) {
   return least(world, sums);
 }
 
-bool Successors::has(Budget budget) const {
-  return world_->used[static_cast<std::size_t>(budget)] < most_of(bounds_, budget);
-}
-
 void Successors::of(const World& world, std::vector<Successor>& out) {
   world_ = &world;
   out_ = &out;
   out.clear();
   sum(world, sums_);
   for (std::uint32_t node = 0; node < bounds_.nodes; ++node) {
-    moves_of(node, steps_.info(world.nodes[node]));
+    for (const OwnMove& move : own_moves_.of(steps_.info(world.nodes[node]), world.used)) {
+      Draft draft{world, {}, sums_};
+      draft.world.used = move.used;
+      apply(draft, node, move.code);
+    }
     for (std::uint32_t from = 0; from < bounds_.nodes; ++from) {
       if (from != node) deliveries(from, node);
     }
   }
   if (!reductions_.lazy_loss) losses();
-}
-
-// A copy, because numbering new replicas moves the infos.
-void Successors::moves_of(std::uint32_t node, const ReplicaInfo& known) {
-  const ReplicaInfo info = known;
-  const auto try_move = [&](MoveKind kind) {
-    if (info.may(kind)) move({*world_, {}, sums_}, node, Steps::simple(kind));
-  };
-  const auto try_budgeted = [&](MoveKind kind, Budget budget, bool numbered) {
-    if (!info.may(kind) || !has(budget)) return;
-    Draft draft{*world_, {}, sums_};
-    spend(draft, budget);
-    const std::uint32_t number = numbered ? draft.world.used[static_cast<std::size_t>(budget)] : 0;
-    move(std::move(draft), node, Steps::simple(kind, number));
-  };
-  try_move(MoveKind::append_durable);
-  try_move(MoveKind::hard_state_durable);
-  try_budgeted(MoveKind::lose_quorum, Budget::step_downs, false);
-  if (!reductions_.lazy_contact) try_move(MoveKind::forget_leader);
-  if (bounds_.pre_campaigns == 0) {
-    try_move(MoveKind::campaign);
-  } else {
-    try_budgeted(MoveKind::campaign, Budget::pre_campaigns, false);
-  }
-  try_budgeted(MoveKind::heartbeat, Budget::heartbeats, false);
-  try_budgeted(MoveKind::propose, Budget::proposals, true);
-  try_budgeted(MoveKind::read, Budget::reads, true);
-  if (info.may_compact && has(Budget::snapshots)) {
-    Draft draft{*world_, {}, sums_};
-    spend(draft, Budget::snapshots);
-    move(std::move(draft), node, Steps::simple(MoveKind::compact));
-  }
-  for (std::uint32_t index = 1; index <= info.facts.length; ++index) {
-    if (info.is_damaged(index)) move({*world_, {}, sums_}, node, Steps::simple(MoveKind::repair, index));
-    if (!info.may_rot(index) || !has(Budget::rots)) continue;
-    Draft draft{*world_, {}, sums_};
-    spend(draft, Budget::rots);
-    move(std::move(draft), node, Steps::simple(MoveKind::rot, index));
-  }
-  if (has(Budget::wipes)) {
-    Draft draft{*world_, {}, sums_};
-    spend(draft, Budget::wipes);
-    move(std::move(draft), node, Steps::simple(MoveKind::wipe));
-  }
-  if (has(Budget::crashes)) crashes_of(node, info);
-}
-
-void Successors::crashes_of(std::uint32_t node, const ReplicaInfo& info) {
-  for (std::uint32_t appends = 0; appends <= info.appends; ++appends) {
-    for (std::uint32_t saves = 0; saves <= info.saves; ++saves) {
-      for (std::uint32_t mark = 0; mark <= (info.may_mark ? 1u : 0u); ++mark) {
-        for (std::uint32_t torn = 0; torn <= (has(Budget::torn) ? info.torn_max(appends) : 0u); ++torn) {
-          Draft draft{*world_, {}, sums_};
-          spend(draft, Budget::crashes);
-          if (torn > 0) spend(draft, Budget::torn);
-          move(std::move(draft), node, Steps::crash(appends, saves, mark != 0, torn));
-        }
-      }
-    }
-  }
 }
 
 void Successors::deliveries(std::uint32_t from, std::uint32_t to) {
@@ -267,7 +194,7 @@ void Successors::deliveries(std::uint32_t from, std::uint32_t to) {
     if (message == 0) break;
     if (i > 0 && world_->in_flight[first + i - 1] == message) continue;
     deliver(from, to, message, false);
-    if (has(Budget::duplicates)) deliver(from, to, message, true);
+    if (own_moves_.has(world_->used, Budget::duplicates)) deliver(from, to, message, true);
   }
 }
 
@@ -275,7 +202,7 @@ void Successors::deliver(std::uint32_t from, std::uint32_t to, MessageNumber mes
   Draft draft{*world_, {}, sums_};
   draft.choice.keeps = keeps;
   if (keeps) {
-    spend(draft, Budget::duplicates);
+    draft.world.used.spend(Budget::duplicates);
   } else {
     take(draft, link(from, to), message);
   }
@@ -286,9 +213,9 @@ void Successors::deliver(std::uint32_t from, std::uint32_t to, MessageNumber mes
     forgetting.choice.forgets = true;
     const Transition forgot = steps_.transition(world_->nodes[to], Steps::simple(MoveKind::forget_leader));
     replace_node(forgetting, to, forgot.next);
-    move(std::move(forgetting), to, code);
+    apply(forgetting, to, code);
   }
-  move(std::move(draft), to, code);
+  apply(draft, to, code);
 }
 
 void Successors::losses() {
@@ -305,8 +232,6 @@ void Successors::losses() {
     }
   }
 }
-
-void Successors::move(Draft draft, std::uint32_t node, MoveCode code) { apply(draft, node, code); }
 
 void Successors::apply(Draft& draft, std::uint32_t node, MoveCode code) {
   const ReplicaNumber before = draft.world.nodes[node];
@@ -330,7 +255,7 @@ std::optional<model::Violation> Successors::judge_move(Draft& draft, std::uint32
                                                        std::uint8_t commit_before) {
   History history = histories_.at(draft.world.history);
   if (Steps::kind_of(draft.choice.move) == MoveKind::read) {
-    const std::size_t read = draft.world.used[static_cast<std::size_t>(Budget::reads)] - 1u;
+    const std::size_t read = draft.world.used.of(Budget::reads) - 1u;
     history.asked_at[read] = static_cast<std::uint8_t>(history.count + 1);
   }
   std::array<const Facts*, kNodesMax> facts{};

@@ -14,33 +14,17 @@
 #include "model/explorer/bounds.h"
 #include "model/explorer/explorer.h"
 #include "model/explorer/judge.h"
+#include "model/explorer/own_moves.h"
 #include "model/explorer/steps.h"
 
 namespace reel::explorer {
 
 inline constexpr std::size_t kPermutationsMax = 120;
-inline constexpr std::size_t kBudgets = 12;
-enum class Budget : std::uint8_t {
-  crashes,
-  duplicates,
-  proposals,
-  heartbeats,
-  reads,
-  pre_campaigns,
-  step_downs,
-  rots,
-  torn,
-  snapshots,
-  wipes,
-  power_losses
-};
-
-[[nodiscard]] std::uint32_t most_of(const Bounds& bounds, Budget budget);
 
 struct World {
   std::array<ReplicaNumber, kNodesMax> nodes{};
   std::uint32_t history = 0;
-  std::array<std::uint8_t, kBudgets> used{};
+  Used used;
   // By link (from · nodes + to) · in_flight; each link's falling, 0 behind the last.
   std::array<MessageNumber, std::size_t{kLinks} * kInFlightMax> in_flight{};
 };
@@ -139,14 +123,9 @@ class Successors {
   std::uint64_t budget_weight(const World& world) const;
   std::uint64_t least(const World& world, const Sums& sums) const;
   void sum(const World& world, Sums& sums) const;
-  void moves_of(std::uint32_t node, const ReplicaInfo& info);
-  void crashes_of(std::uint32_t node, const ReplicaInfo& info);
   void deliveries(std::uint32_t from, std::uint32_t to);
   void deliver(std::uint32_t from, std::uint32_t to, MessageNumber message, bool keeps);
   void losses();
-  bool has(Budget budget) const;
-  void spend(Draft& draft, Budget budget) const { ++draft.world.used[static_cast<std::size_t>(budget)]; }
-  void move(Draft draft, std::uint32_t node, MoveCode code);
   void apply(Draft& draft, std::uint32_t node, MoveCode code);
   void replace_node(Draft& draft, std::uint32_t node, ReplicaNumber next) const;
   void replace_history(Draft& draft, const History& history);
@@ -161,6 +140,7 @@ class Successors {
 
   Bounds bounds_;
   Reductions reductions_;
+  OwnMoves own_moves_;
   Steps& steps_;
   Histories histories_;
   std::size_t permutations_;  // that are taken for one
