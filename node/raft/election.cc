@@ -198,7 +198,9 @@ bool Core::quorum_is_active() const {
          }) == 1;
 }
 
-bool Core::is_alone() const { return configuration().voters.size() == 1 && !configuration().joint(); }
+bool Core::is_alone() const {
+  return configuration().voters == VoterSet{options_.self} && !configuration().joint();
+}
 
 // Whoever has most need not wait until it misses its leader. If the order gets lost, it does.
 void Core::name_successor(Output& out) {

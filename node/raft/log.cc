@@ -224,11 +224,13 @@ void Core::forget_old_configurations() {
 // A configuration takes effect when it is appended (Raft §6): new members get the log, former ones don't.
 void Core::configuration_changed() {
   if (role_ != Role::leader) return;
+  Progress fresh;
+  fresh.next = last_index();  // the entry that was just appended is its first probe
   std::vector<std::pair<NodeId, Progress>> next;
   for (const NodeId member : configuration().members()) {
     if (member == options_.self) continue;
     Progress* known = mutable_progress_of(member);
-    next.emplace_back(member, known == nullptr ? fresh_progress() : std::move(*known));
+    next.emplace_back(member, known == nullptr ? Progress(fresh) : std::move(*known));
   }
   progress_ = std::move(next);
   if (!configuration().is_voter(transfer_target_)) transfer_target_ = {};
