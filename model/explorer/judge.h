@@ -1,5 +1,5 @@
 // What must hold of all nodes of an explored world together: Figure 3 of the Raft paper, and that what was committed is
-// on the disks of a majority, whatever becomes of unfinished writes. History is what a state alone cannot tell: who led,
+// on the disks of a quorum, whatever becomes of unfinished writes. History is what a state alone cannot tell: who led,
 // what was committed; it is part of the explored state, so two states with another history are never taken for one.
 //
 // Names of what can be violated:

@@ -10,11 +10,12 @@
 namespace reel::explorer {
 namespace {
 
-constexpr std::size_t kTurnsOfANode = 6;  // to campaign in
+constexpr std::size_t kTurnsOfANode = 8;  // to campaign in
 constexpr int kHeartbeatsOfATurn = 3;
 constexpr int kMovesMax = 10'000;
 
 NodeId id_of(const Replica& node) { return node.core().options().self; }
+bool is_leader(const Replica& node) { return node.core().role() == Role::leader; }
 bool has_forgotten(const Replica& node) { return node.core().hard_state().forgot; }
 
 // In its log or behind its snapshot, whole or not.
@@ -76,6 +77,8 @@ class Calm {
   bool can_bring(EntryId entry) const;
   bool can_rule_out(EntryId entry, NodeSet half) const;
   bool cannot_readmit() const;
+  NodeSet remembering() const;
+  bool can_win(const Replica& node) const;
   bool cannot_resolve(const raft::Core& core) const;
   void fail(const char* what);
 
@@ -150,8 +153,7 @@ void Calm::rest() {
 }
 
 Replica* Calm::leader() {
-  const auto found =
-      std::ranges::find(nodes_, Role::leader, [](const Replica& node) { return node.core().role(); });
+  const auto found = std::ranges::find_if(nodes_, is_leader);
   return found == nodes_.end() ? nullptr : &*found;
 }
 
@@ -161,7 +163,7 @@ bool Calm::is_settled() {
          leads->core().transfer_target() == NodeId() &&
          std::ranges::all_of(nodes_, [leads](const Replica& node) {
            const raft::Core& core = node.core();
-           if (!leads->core().configuration().is_member(id_of(node))) return core.role() != Role::leader;
+           if (!leads->core().configuration().is_member(id_of(node))) return !is_leader(node);
            const raft::Progress* known = leads->core().progress_of(id_of(node));
            if (known != nullptr && (known->forgot || known->match != core.last_index())) return false;
            return core.leader() == id_of(*leads) && core.condition() == raft::Condition::normal &&
@@ -172,18 +174,19 @@ bool Calm::is_settled() {
 
 bool Calm::settle() {
   rest();
+  std::size_t campaigns = 0;
   for (std::size_t turn = 0; turn < kTurnsOfANode * nodes_.size(); ++turn) {
     for (int beat = 0; beat < kHeartbeatsOfATurn; ++beat) {
       make_everywhere(MoveKind::heartbeat);
       if (wrong_ || is_settled()) return !wrong_;
     }
     for (Replica& node : nodes_) {
-      if (node.core().role() == Role::leader) mind(node);
+      if (is_leader(node)) mind(node);
     }
     // Who has a leader is in contact again with the next heartbeat.
     make_everywhere(MoveKind::forget_leader);
     if (leader() != nullptr) continue;
-    make(nodes_[turn % nodes_.size()], move_of_kind(MoveKind::campaign));
+    make(nodes_[campaigns++ % nodes_.size()], move_of_kind(MoveKind::campaign));
     rest();
   }
   return false;
@@ -192,9 +195,9 @@ bool Calm::settle() {
 // What a leader's quorum timer and its host come to. Who cannot begin makes room by itself.
 void Calm::mind(Replica& leads) {
   const Voters voters = leads.voters();
-  if (leads.core().resolving() || !voters.have_quorum_in(healed_)) {
+  if (!voters.have_quorum_in(healed_)) {
     make(leads, move_of_kind(MoveKind::lose_quorum));
-  } else if (leads.core().transfer_target() != NodeId()) {
+  } else if (leads.core().resolving() || leads.core().transfer_target() != NodeId()) {
     make(leads, move_of_kind(MoveKind::check_quorum));
   } else if (voters.outgoing != 0) {
     make(leads, move_of_kind(MoveKind::set_voters, voters.incoming));
@@ -245,14 +248,40 @@ bool Calm::can_rule_out(EntryId entry, NodeSet half) const {
   return without + undecided == half.count() || without >= raft::blocking(half.count());
 }
 
+// Where one leads, only its members matter.
 bool Calm::cannot_readmit() const {
+  const NodeSet remember = remembering();
+  if (remember == healed_) return false;
+  const bool is_led = std::ranges::any_of(nodes_, is_leader);
+  return std::ranges::any_of(nodes_, [&](const Replica& node) {
+    if (is_led && !is_leader(node)) return false;
+    return std::ranges::any_of(node.core().configurations(), [&](const raft::ConfigurationAt& at) {
+      const Voters voters = voters_of(at.configuration);
+      const auto waits = [&](const Replica& one) {
+        return has_forgotten(one) && at.configuration.is_member(id_of(one));
+      };
+      return std::ranges::any_of(nodes_, waits) &&
+             ((voters.all() & ~healed_).any() || !voters.have_quorum_in(remember));
+    });
+  });
+}
+
+NodeSet Calm::remembering() const {
   NodeSet remember;
   for (const Replica& node : nodes_) remember[id_of(node).value - 1] = !has_forgotten(node);
-  const auto lacks_a_quorum = [remember](const Replica& node) {
-    return !has_forgotten(node) && !node.voters().have_quorum_in(remember);
+  return remember;
+}
+
+bool Calm::can_win(const Replica& node) const {
+  NodeSet votes = remembering();
+  for (const Replica& voter : nodes_) {
+    if (voter.core().last_id() > node.core().last_id()) votes &= ~only(id_of(voter));
+  }
+  const auto names_it = [&](const raft::ConfigurationAt& at) {
+    return at.configuration.is_voter(id_of(node));
   };
-  return remember != healed_ &&
-         (nodes_.size() < bounds_.nodes || remember.none() || std::ranges::any_of(nodes_, lacks_a_quorum));
+  return !has_forgotten(node) && std::ranges::any_of(node.core().configurations(), names_it) &&
+         node.voters().have_quorum_in(votes);
 }
 
 // By what this node knows of commits, and so of the voters.
@@ -269,14 +298,15 @@ bool Calm::cannot_resolve(const raft::Core& core) const {
 }
 
 bool Calm::is_excused() const {
-  // What the most recent log lacks is not committed, and only has to be overwritten.
-  const auto recency = [](const Replica& node) {
-    return std::pair(!has_forgotten(node), node.core().last_id());
-  };
-  const auto best = recency(*std::ranges::max_element(nodes_, {}, recency));
-  return cannot_readmit() || std::ranges::any_of(nodes_, [&](const Replica& node) {
-           return recency(node) == best && cannot_resolve(node.core());
-         });
+  if (cannot_readmit()) return true;
+  // What one that can win lacks is not committed, and only has to be overwritten.
+  bool some = false;
+  for (const Replica& node : nodes_) {
+    if (!can_win(node)) continue;
+    if (!cannot_resolve(node.core())) return false;
+    some = true;
+  }
+  return some;
 }
 
 void Calm::fail(const char* what) {

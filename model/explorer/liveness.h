@@ -8,8 +8,8 @@
 //
 // No timer helps that would not fire: a leader whom a majority answers stays, however little it gets done. Pre-votes are messages.
 //
-// Nothing is owed while somebody forgot, unless all are there and a majority remembers; nor while an entry that may be committed is
-// damaged, and none of them can bring it.
+// Nothing is owed while a member forgot, unless all voters are there and a quorum remembers; nor while whoever can win has an
+// entry damaged that may be committed, and none of them can bring it.
 //
 // Cost: a copy of the nodes and some eighty moves.
 #pragma once

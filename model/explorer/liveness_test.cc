@@ -83,6 +83,12 @@ TEST(Changes, ATornOneIsTakenBack) {
   expect_no_dead_end({.nodes = 2, .entries = 0, .torn = 1, .changes = 2});
 }
 
+// A removed leader that cannot read its log could keep the one voter from campaigning.
+TEST(Changes, ARemovedLeaderThatCannotBeginMakesRoom) {
+  expect_no_dead_end(
+      {.nodes = 2, .entries = 1, .crashes = 0, .rots = 1, .slow_disks = 0, .changes = 2, .spares = 1});
+}
+
 // A candidate could go on when a snapshot has told it that it is no voter.
 TEST(Changes, ASnapshotEndsTheCampaignOfWhoWasRemoved) {
   expect_no_dead_end(

@@ -1,5 +1,5 @@
 // Who decides in an explored world, as bits. A configuration entry carries them in its checksum, so a log of identities tells
-// them, and the judges ask neither the core's configurations nor its quorum arithmetic.
+// them, and judge.h asks neither the core's configurations nor its quorum arithmetic.
 #pragma once
 
 #include <bitset>

@@ -41,6 +41,13 @@ TEST(Voters, SayWhoMayBeHealed) {
   EXPECT_FALSE(playback.violation());
 }
 
+// A new member could hear nothing before the next heartbeat; a search without any would never get to it.
+TEST(Voters, ThatAreNewAreSentTheirEntryAtOnce) {
+  Playback playback({.slow_disks = 0, .changes = 1, .spares = 2});
+  ASSERT_TRUE(plays(playback, "campaign 1") && plays(playback, "enter-joint 1 7"));
+  EXPECT_EQ(playback.in_flight().size(), 2u);
+}
+
 // A trace could name voters that are not there, or make a log longer than the judge has room for.
 TEST(Voters, AreChangedWithinTheBounds) {
   Playback playback({.slow_disks = 0, .changes = 1, .spares = 2});

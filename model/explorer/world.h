@@ -54,8 +54,8 @@ struct Choice {
   bool keeps = false;       // the message that is delivered stays in flight
   bool loses_only = false;  // no move: what is lost is all (without lazy loss)
   std::uint8_t lost = 0;
-  std::array<std::uint8_t, 8> lost_link{};
-  std::array<MessageNumber, 8> lost_message{};
+  std::array<std::uint8_t, kLogMax + kNodesMax> lost_link{};
+  std::array<MessageNumber, kLogMax + kNodesMax> lost_message{};
 };
 
 struct Successor {
