@@ -15,7 +15,7 @@ reel_test(oracles_test bank_oracle_test.cc consensus_oracle_test.cc feed_oracle_
           state_machine_oracle_test.cc LIBS reel_model)
 # Every interleaving of small clusters of the production core.
 add_library(reel_explorer STATIC explorer/bounds.cc explorer/dead_ends.cc explorer/explorer.cc explorer/judge.cc explorer/known_states.cc explorer/lasting_search.cc
-                                 explorer/liveness.cc explorer/message_sets.cc explorer/own_moves.cc explorer/playback.cc explorer/reactions.cc explorer/replica.cc
+                                 explorer/liveness.cc explorer/message_sets.cc explorer/obligation.cc explorer/own_moves.cc explorer/playback.cc explorer/reactions.cc explorer/replica.cc
                                  explorer/step_rules.cc explorer/steps.cc explorer/visited.cc explorer/voters.cc explorer/world.cc)
 target_link_libraries(reel_explorer PUBLIC reel_raft)
 reel_test(explorer_test explorer/explorer_test.cc explorer/liveness_test.cc explorer/voters_test.cc LIBS reel_explorer)

@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "model/explorer/liveness.h"
+#include "model/explorer/obligation.h"
 #include "node/raft/quorum.h"
 
 namespace reel::explorer {

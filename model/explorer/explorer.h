@@ -22,11 +22,12 @@
 //   (Bounds::is_symmetric).
 //
 // explorer_test.cc holds each against searches without it: the same sets of nodes' states are reached (or, where
-// lasting_search.h says so, of all that the judge looks at), and the same violations. What was left out on purpose is said by Bounds: reordering, loss and crashes are as free as they say there;
-// the notice timer (what it sends a heartbeat sends, too) and pauses of commits (a commit may be late anyway) are not explored,
-// and a transfer is given up only after healing. Of
-// damage there are bodies that rot and bodies that a crash tears (Bounds::rots, torn), and disks that are lost, not identities
-// or hard states; a damaged body may come back at any time, which is more than can happen.
+// lasting_search.h says so, of all that the judge looks at), and the same violations.
+//
+// What was left out on purpose is said by Bounds: reordering, loss and crashes are as free as they say there. The notice timer
+// (what it sends a heartbeat sends, too) and pauses of commits (a commit may be late anyway) are not explored, and a transfer is
+// given up only after healing. Of damage there are bodies that rot and bodies that a crash tears (Bounds::rots, torn), and disks
+// that are lost, not identities or hard states; a damaged body may come back at any time, which is more than can happen.
 //
 // Fingerprints are 8 bytes and not states (visited.h says what that may miss). The order of exploration depends on nothing
 // but the bounds.

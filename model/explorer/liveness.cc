@@ -5,37 +5,14 @@
 #include <vector>
 
 #include "io/ports/assert.h"
-#include "node/raft/damage.h"
+#include "model/explorer/obligation.h"
 
 namespace reel::explorer {
 namespace {
 
-constexpr std::size_t kTurnsOfANode = 8;  // to campaign in
+constexpr std::size_t kTurnsOfANode = 6;  // to campaign in
 constexpr int kHeartbeatsOfATurn = 3;
 constexpr int kMovesMax = 10'000;
-
-NodeId id_of(const Replica& node) { return node.core().options().self; }
-bool is_leader(const Replica& node) { return node.core().role() == Role::leader; }
-bool has_forgotten(const Replica& node) { return node.core().hard_state().forgot; }
-
-// In its log or behind its snapshot, whole or not.
-bool has_entry(const Replica& node, EntryId entry) {
-  return entry.index.value <= node.disk().size() && node.disk()[entry.index.value - 1].id() == entry;
-}
-
-// Of its log, from this index on, if it has that entry there; index 0: the first ones and all that follow.
-std::vector<Voters> voters_since(const Replica& node, Index index, Code code, const Bounds& bounds) {
-  std::vector<Voters> all;
-  if (index == Index()) all.push_back(first_voters(bounds));
-  for (const auto part : {node.covered(), node.core().log()}) {
-    for (const EntryIdentity& entry : part) {
-      const auto voters = voters_of(entry);
-      if (voters && (!all.empty() || (entry.index == index && code_of(entry) == code)))
-        all.push_back(*voters);
-    }
-  }
-  return all;
-}
 
 Move move_of_kind(MoveKind kind, std::uint64_t number = 0) {
   Move move;
@@ -73,13 +50,6 @@ class Calm {
   void hand_over();
   Replica* leader();
   bool is_settled();
-  bool is_excused() const;
-  bool can_bring(EntryId entry) const;
-  bool can_rule_out(EntryId entry, NodeSet half) const;
-  bool cannot_readmit() const;
-  NodeSet remembering() const;
-  bool can_win(const Replica& node) const;
-  bool cannot_resolve(const raft::Core& core) const;
   void fail(const char* what);
 
   Bounds bounds_;
@@ -95,7 +65,7 @@ class Calm {
 // False: it is not allowed, or all is over.
 bool Calm::make(Replica& node, const Move& move) {
   if (wrong_ || !node.allows(move, bounds_)) return false;
-  const NodeId id = id_of(node);
+  const NodeId id = node.id();
   auto outcome = step_guarded(node, move, bounds_);
   if (!outcome || !outcome->violation.empty()) {
     wrong_ = model::violation(outcome ? "core" : "assertion", "node ", id,
@@ -113,7 +83,7 @@ bool Calm::make(Replica& node, const Move& move) {
     fail("call an entry lost that a silent one may have");
   if (++moves_ == kMovesMax) fail("never come to rest");
   if (outcome->became_leader && common_ != Index()) {
-    for (const Replica& other : nodes_) make(node, move_of_kind(MoveKind::reset, id_of(other).value));
+    for (const Replica& other : nodes_) make(node, move_of_kind(MoveKind::reset, other.id().value));
   }
   return true;
 }
@@ -127,7 +97,7 @@ bool Calm::deliver() {
   if (flights_.empty()) return false;
   const Flight flight = std::move(flights_.front());
   flights_.pop_front();
-  const auto to = std::ranges::find(nodes_, flight.sent.to, id_of);
+  const auto to = std::ranges::find(nodes_, flight.sent.to, &Replica::id);
   if (to != nodes_.end()) make(*to, {MoveKind::receive, flight.from, &flight.sent.message});
   return true;
 }
@@ -135,7 +105,7 @@ bool Calm::deliver() {
 // What its host does.
 bool Calm::fetch(Replica& node) {
   for (const raft::Fault& fault : node.core().faults()) {
-    if (can_bring(node.core().at(fault.index)->id()))
+    if (can_bring(nodes_, node.core().at(fault.index)->id()))
       return make(node, move_of_kind(MoveKind::repair, fault.index.value));
   }
   return false;
@@ -153,7 +123,7 @@ void Calm::rest() {
 }
 
 Replica* Calm::leader() {
-  const auto found = std::ranges::find_if(nodes_, is_leader);
+  const auto found = std::ranges::find_if(nodes_, &Replica::leads);
   return found == nodes_.end() ? nullptr : &*found;
 }
 
@@ -163,10 +133,10 @@ bool Calm::is_settled() {
          leads->core().transfer_target() == NodeId() &&
          std::ranges::all_of(nodes_, [leads](const Replica& node) {
            const raft::Core& core = node.core();
-           if (!leads->core().configuration().is_member(id_of(node))) return !is_leader(node);
-           const raft::Progress* known = leads->core().progress_of(id_of(node));
+           if (!leads->core().configuration().is_member(node.id())) return !node.leads();
+           const raft::Progress* known = leads->core().progress_of(node.id());
            if (known != nullptr && (known->forgot || known->match != core.last_index())) return false;
-           return core.leader() == id_of(*leads) && core.condition() == raft::Condition::normal &&
+           return core.leader() == leads->id() && core.condition() == raft::Condition::normal &&
                   core.last_id() == leads->core().last_id() && core.commit() == core.last_index() &&
                   node.open_reads() == 0;
          });
@@ -181,7 +151,7 @@ bool Calm::settle() {
       if (wrong_ || is_settled()) return !wrong_;
     }
     for (Replica& node : nodes_) {
-      if (is_leader(node)) mind(node);
+      if (node.leads()) mind(node);
     }
     // Who has a leader is in contact again with the next heartbeat.
     make_everywhere(MoveKind::forget_leader);
@@ -219,94 +189,12 @@ void Calm::disturb() {
 void Calm::hand_over() {
   Replica* const from = leader();
   const auto to = std::ranges::find_if(nodes_, [from](const Replica& node) {
-    return &node != from && from->core().configuration().is_voter(id_of(node));
+    return &node != from && from->core().configuration().is_voter(node.id());
   });
   if (to == nodes_.end()) return;
-  make(*from, move_of_kind(MoveKind::transfer, id_of(*to).value));
+  make(*from, move_of_kind(MoveKind::transfer, to->id().value));
   rest();
   if (leader() != &*to) fail("cannot hand the lead over");
-}
-
-bool Calm::can_bring(EntryId entry) const {
-  return std::ranges::any_of(nodes_, [entry](const Replica& node) {
-    return has_entry(node, entry) && node.core().fault_at(entry.index) == nullptr;
-  });
-}
-
-// recovery.md §4.6, by what is on the disks.
-bool Calm::can_rule_out(EntryId entry, NodeSet half) const {
-  std::size_t without = 0, undecided = 0;
-  for (const Replica& node : nodes_) {
-    if (has_forgotten(node) || !half[id_of(node).value - 1]) continue;
-    if (!has_entry(node, entry)) {
-      ++without;
-    } else if (const raft::Fault* fault = node.core().fault_at(entry.index);
-               fault != nullptr && fault->undecided) {
-      ++undecided;
-    }
-  }
-  return without + undecided == half.count() || without >= raft::blocking(half.count());
-}
-
-// Where one leads, only its members matter.
-bool Calm::cannot_readmit() const {
-  const NodeSet remember = remembering();
-  if (remember == healed_) return false;
-  const bool is_led = std::ranges::any_of(nodes_, is_leader);
-  return std::ranges::any_of(nodes_, [&](const Replica& node) {
-    if (is_led && !is_leader(node)) return false;
-    return std::ranges::any_of(node.core().configurations(), [&](const raft::ConfigurationAt& at) {
-      const Voters voters = voters_of(at.configuration);
-      const auto waits = [&](const Replica& one) {
-        return has_forgotten(one) && at.configuration.is_member(id_of(one));
-      };
-      return std::ranges::any_of(nodes_, waits) &&
-             ((voters.all() & ~healed_).any() || !voters.have_quorum_in(remember));
-    });
-  });
-}
-
-NodeSet Calm::remembering() const {
-  NodeSet remember;
-  for (const Replica& node : nodes_) remember[id_of(node).value - 1] = !has_forgotten(node);
-  return remember;
-}
-
-bool Calm::can_win(const Replica& node) const {
-  NodeSet votes = remembering();
-  for (const Replica& voter : nodes_) {
-    if (voter.core().last_id() > node.core().last_id()) votes &= ~only(id_of(voter));
-  }
-  const auto names_it = [&](const raft::ConfigurationAt& at) {
-    return at.configuration.is_voter(id_of(node));
-  };
-  return !has_forgotten(node) && std::ranges::any_of(node.core().configurations(), names_it) &&
-         node.voters().have_quorum_in(votes);
-}
-
-// By what this node knows of commits, and so of the voters.
-bool Calm::cannot_resolve(const raft::Core& core) const {
-  return std::ranges::any_of(core.faults(), [&](const raft::Fault& fault) {
-    const EntryId entry = core.at(fault.index)->id();
-    const auto may_have_committed = [&](const raft::ConfigurationAt& at) {
-      const Voters voters = voters_of(at.configuration);
-      return !can_rule_out(entry, voters.incoming) || !can_rule_out(entry, voters.outgoing);
-    };
-    return !can_bring(entry) &&
-           (entry.index <= core.commit() || std::ranges::any_of(core.configurations(), may_have_committed));
-  });
-}
-
-bool Calm::is_excused() const {
-  if (cannot_readmit()) return true;
-  // What one that can win lacks is not committed, and only has to be overwritten.
-  bool some = false;
-  for (const Replica& node : nodes_) {
-    if (!can_win(node)) continue;
-    if (!cannot_resolve(node.core())) return false;
-    some = true;
-  }
-  return some;
 }
 
 void Calm::fail(const char* what) {
@@ -315,19 +203,19 @@ void Calm::fail(const char* what) {
   for (const Replica& node : nodes_) {
     const raft::Core& core = node.core();
     std::string& text = wrong_->sentence;
-    text += "; node " + std::to_string(id_of(node).value) + " ends as " + std::string(name_of(core.role())) +
+    text += "; node " + std::to_string(node.id().value) + " ends as " + std::string(name_of(core.role())) +
             " of term " + std::to_string(core.term().value) + " with " + std::to_string(core.commit().value) +
             " of " + std::to_string(core.last_index().value) + " entries committed";
     if (!core.faults().empty())
       text += ", entry " + std::to_string(core.faults().front().index.value) + " damaged";
-    if (has_forgotten(node)) text += ", without memory";
+    if (node.has_forgotten()) text += ", without memory";
     if (node.open_reads() > 0) text += ", a read unanswered";
   }
 }
 
 std::optional<model::Violation> Calm::judge(const History& history) {
   if (!settle()) {
-    if (!wrong_ && !is_excused()) fail("get no further");
+    if (!wrong_ && !is_excused(nodes_)) fail("get no further");
     return wrong_;
   }
   const std::vector<EntryIdentity>& log = leader()->disk();
@@ -343,22 +231,6 @@ std::optional<model::Violation> Calm::judge(const History& history) {
 }
 
 }  // namespace
-
-bool are_a_quorum(const Bounds& bounds, std::span<const Replica* const> nodes, NodeSet healed,
-                  const History& history) {
-  std::size_t last = history.count;
-  while (last > 0 && history.committed[last - 1] % 16 != kConfigurationNumber) --last;
-  const Code code = last == 0 ? Code() : history.committed[last - 1];
-  bool known = false;
-  for (std::size_t node = 0; node < nodes.size(); ++node) {
-    if (!healed[node]) continue;
-    for (const Voters voters : voters_since(*nodes[node], Index(last), code, bounds)) {
-      if (!voters.have_quorum_in(healed)) return false;
-      known = true;
-    }
-  }
-  return known;
-}
 
 std::optional<model::Violation> judge_liveness(const Bounds& bounds, std::span<const Replica* const> nodes,
                                                NodeSet healed, const History& history) {

@@ -7,9 +7,7 @@
 // over, and its successor sends nothing that all have, even if its connections are new.
 //
 // No timer helps that would not fire: a leader whom a majority answers stays, however little it gets done. Pre-votes are messages.
-//
-// Nothing is owed while a member forgot, unless all voters are there and a quorum remembers; nor while whoever can win has an
-// entry damaged that may be committed, and none of them can bring it.
+// When nothing is owed: obligation.h.
 //
 // Cost: a copy of the nodes and some eighty moves.
 #pragma once
@@ -20,10 +18,6 @@
 #include "model/explorer/judge.h"
 
 namespace reel::explorer {
-
-// Of the voters that were committed last, and of all that follow those in the log of one of the healed.
-[[nodiscard]] bool are_a_quorum(const Bounds& bounds, std::span<const Replica* const> nodes, NodeSet healed,
-                                const History& history);
 
 // Requires are_a_quorum(); the others are not looked at. The oracle is "liveness", or one of judge.h that is broken on the way.
 [[nodiscard]] std::optional<model::Violation> judge_liveness(const Bounds& bounds,

@@ -6,6 +6,7 @@
 
 #include "io/ports/checksum.h"
 #include "io/ports/hex.h"
+#include "model/explorer/obligation.h"
 
 namespace reel::explorer {
 namespace {

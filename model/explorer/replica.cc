@@ -163,7 +163,6 @@ void Replica::boot(const Bounds& bounds, Outcome& outcome, bool seems_torn) {
 }
 
 bool Replica::allows(const Move& move, const Bounds& bounds) const {
-  const bool leads = core_->role() == Role::leader;
   switch (move.kind) {
     case MoveKind::receive:
     case MoveKind::crash:
@@ -175,11 +174,11 @@ bool Replica::allows(const Move& move, const Bounds& bounds) const {
     case MoveKind::forget_leader: return timer(raft::Timer::contact);
     case MoveKind::propose:
     case MoveKind::read:
-    case MoveKind::reset: return leads;
+    case MoveKind::reset: return leads();
     case MoveKind::enter_joint:
-    case MoveKind::set_voters: return leads && move.number != 0 && move.number >> bounds.nodes == 0;
-    case MoveKind::stall: return leads && !appends_.empty() && core_->term().value < bounds.terms;
-    case MoveKind::transfer: return leads && core_->term().value < bounds.terms;
+    case MoveKind::set_voters: return leads() && move.number != 0 && move.number >> bounds.nodes == 0;
+    case MoveKind::stall: return leads() && !appends_.empty() && core_->term().value < bounds.terms;
+    case MoveKind::transfer: return leads() && core_->term().value < bounds.terms;
     case MoveKind::append_durable: return !appends_.empty();
     case MoveKind::hard_state_durable: return !saves_.empty();
     case MoveKind::rot: return may_rot(Index(move.number));
@@ -201,8 +200,8 @@ Replica::Outcome Replica::step(const Move& move, const Bounds& bounds) {
     case MoveKind::heartbeat: fire(raft::Timer::heartbeat); break;
     case MoveKind::lose_quorum:
       fire(raft::Timer::quorum);
-      if (core_->role() == Role::leader) fire(raft::Timer::quorum);
-      if (core_->role() == Role::leader) outcome.violation = "leads on although nobody answers";
+      if (leads()) fire(raft::Timer::quorum);
+      if (leads()) outcome.violation = "leads on although nobody answers";
       break;
     case MoveKind::forget_leader: fire(raft::Timer::contact); break;
     case MoveKind::propose: give(proposal(move.number), outcome); break;
@@ -505,12 +504,11 @@ void Replica::judge(Outcome& outcome) {
 }
 
 std::optional<std::string> Replica::judge_timers() const {
-  const bool leads = core_->role() == Role::leader;
-  if (timer(raft::Timer::election) == leads) return "the election timer does not fit the role";
-  if (timer(raft::Timer::heartbeat) != leads || timer(raft::Timer::quorum) != leads)
+  if (timer(raft::Timer::election) == leads()) return "the election timer does not fit the role";
+  if (timer(raft::Timer::heartbeat) != leads() || timer(raft::Timer::quorum) != leads())
     return "a leader's timers do not fit";
-  if (!leads && timer(raft::Timer::contact) != core_->in_contact()) return "the contact timer does not fit";
-  if (!leads && timer(raft::Timer::notice)) return "a follower keeps a leader's timer";
+  if (!leads() && timer(raft::Timer::contact) != core_->in_contact()) return "the contact timer does not fit";
+  if (!leads() && timer(raft::Timer::notice)) return "a follower keeps a leader's timer";
   return {};
 }
 

@@ -96,6 +96,9 @@ class Replica {
   [[nodiscard]] Outcome step(const Move& move, const Bounds& bounds);
 
   const raft::Core& core() const { return *core_; }
+  NodeId id() const { return self_; }
+  bool leads() const { return core_->role() == Role::leader; }
+  bool has_forgotten() const { return core_->hard_state().forgot; }
   const HardState& saved() const { return disk_hard_; }
   const std::vector<EntryIdentity>& disk() const { return disk_log_; }
   // Entries of disk() whose bodies are not whole, in order.
