@@ -202,9 +202,10 @@ def deeper(run):
     os.environ.setdefault("ASAN_OPTIONS", "malloc_context_size=3")
     # Left out are simulations, of which the next stage has more, and programs that start real nodes by the dozen, which want
     # three cores' worth of work each under sanitizers; one installs a package, which nobody links with sanitizers inside.
+    # And the largest search with healing, five minutes here; a smaller one with a lost disk is among Changes.
     ctest(run, "tests under sanitizers", BUILD / "asan", 1800, ["build asan"],
           exclude=r"^(backup|bad_days|durability|torture|bench|client_library|golden_traces)$|^CrashEnumeration\.WithSplitSectors$"
-                  r"|^(Noticed|Shrink|Situations|Simulation|Refinement)[./]")
+                  r"|^(Noticed|Shrink|Situations|Simulation|Refinement)[./]|^Liveness\.NoLostDiskIsADeadEnd$")
     sanitized = program("asan", "reel-sim")
     # Another compiler, hardly any optimisation, and every allocation elsewhere.
     run.campaign("identity", ["harness/checks/identity.py", f"{program('release', 'reel')}=30", f"{sanitized}=30"], 120,

@@ -47,13 +47,19 @@ TEST(PowerLoss, TwoNodesRecoverWhateverTheyLose) { expect_all_recover(all_lose_p
 // Two that lost it could outvote the one that has it.
 TEST(PowerLoss, ThreeNodesRecoverWhateverTheyLose) { expect_all_recover(all_lose_power(3, 1, 0)); }
 
-// A read, a snapshot, a rotten body or a lost disk could leave a majority waiting for ever.
+void expect_no_dead_end_with_one_of(std::uint32_t Bounds::* bound) {
+  Bounds bounds{.terms = 1, .entries = 1, .crashes = 0, .heartbeats = 1, .slow_disks = 0};
+  bounds.*bound = 1;
+  expect_no_dead_end(bounds);
+}
+
+// A node without memory could wait for ever, or keep the others waiting.
+TEST(Liveness, NoLostDiskIsADeadEnd) { expect_no_dead_end_with_one_of(&Bounds::wipes); }
+
+// A read, a snapshot or a rotten body could leave a majority waiting for ever.
 TEST(Liveness, NoStateIsADeadEnd) {
-  for (const auto bound : {&Bounds::reads, &Bounds::snapshots, &Bounds::rots, &Bounds::wipes}) {
-    Bounds bounds{.terms = 1, .entries = 1, .crashes = 0, .heartbeats = 1, .slow_disks = 0};
-    bounds.*bound = 1;
-    expect_no_dead_end(bounds);
-  }
+  for (const auto bound : {&Bounds::reads, &Bounds::snapshots, &Bounds::rots})
+    expect_no_dead_end_with_one_of(bound);
   expect_no_dead_end({.entries = 0, .crashes = 0, .slow_disks = 0});
   expect_no_dead_end({.nodes = 2, .entries = 1, .crashes = 0, .in_flight = 1, .slow_disks = 0});
 }
