@@ -34,7 +34,8 @@ NodeSet remembering(std::span<const Replica> nodes) {
 }
 
 // recovery.md §4.6, by what is on the disks.
-bool can_rule_out(std::span<const Replica> nodes, EntryId entry, NodeSet half) {
+bool can_rule_out(std::span<const Replica> nodes, EntryId entry, bool own_undecided, NodeSet half) {
+  if (half.none()) return true;
   std::size_t without = 0, undecided = 0;
   for (const Replica& node : nodes) {
     if (node.has_forgotten() || !half[node.id().value - 1]) continue;
@@ -45,7 +46,7 @@ bool can_rule_out(std::span<const Replica> nodes, EntryId entry, NodeSet half) {
       ++undecided;
     }
   }
-  return without + undecided == half.count() || without >= raft::blocking(half.count());
+  return (own_undecided && without + undecided == half.count()) || without >= raft::blocking(half.count());
 }
 
 // Where one leads, only its members matter.
@@ -84,7 +85,8 @@ bool cannot_resolve(std::span<const Replica> nodes, const raft::Core& core) {
     const EntryId entry = core.at(fault.index)->id();
     const auto may_have_committed = [&](const raft::ConfigurationAt& at) {
       const Voters voters = voters_of(at.configuration);
-      return !can_rule_out(nodes, entry, voters.incoming) || !can_rule_out(nodes, entry, voters.outgoing);
+      return !can_rule_out(nodes, entry, fault.undecided, voters.incoming) ||
+             !can_rule_out(nodes, entry, fault.undecided, voters.outgoing);
     };
     return !can_bring(nodes, entry) &&
            (entry.index <= core.commit() || std::ranges::any_of(core.configurations(), may_have_committed));
