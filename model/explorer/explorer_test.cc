@@ -399,6 +399,14 @@ TEST(Explorer, LostDisksLoseNothing) {
   EXPECT_GT(found.progress.states, without);
 }
 
+// What a voter says without memory could overtake what it said before, and its term be taken for the one that it remembered.
+TEST(Explorer, ATermIsTakenFromWhoRemembersIt) {
+  Bounds bounds = small(2, 1);
+  bounds.spares = bounds.learners = 1;
+  bounds.wipes = 2;
+  EXPECT_EQ(explore(bounds).end, End::exhausted);
+}
+
 // A read that is answered from an old leader's memory is stale.
 TEST(Explorer, ReadsAreNeverStale) {
   Bounds bounds = small(3, 2);

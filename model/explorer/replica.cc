@@ -533,6 +533,9 @@ std::optional<std::string> Replica::judge_answers(const Outcome& outcome) const 
     const auto* reply = std::get_if<VoteReply>(&sent.message.body);
     if (reply != nullptr && !reply->answers.empty() && disk_hard_.term < sent.message.term)
       return "says what it holds in a term that is not durable";
+    const auto* answer = std::get_if<AppendReply>(&sent.message.body);
+    if (answer != nullptr && !answer->forgot && disk_hard_.forgot)
+      return "says that it counts again before that is durable";
   }
   return {};
 }

@@ -425,6 +425,25 @@ TEST(Compaction, CoveredIsNoNack) {
   EXPECT_SOUND(network);
 }
 
+TEST(Compaction, ARefusalWaitsUntilAReadmissionIsDurable) {
+  // A refusal could make a leader count a node that a crash would leave without memory again.
+  Core core({.self = kA, .group = GroupId(1), .incarnation = Incarnation(1)},
+            {{{}, {}, true}, {}, three_voters(), {}, {}, {}, {}});
+  Output out;
+  for (const NodeId from : {kB, kC})
+    core.step(Received{from, {GroupId(1), Term(1), Incarnation(1), TermReply{Incarnation(1), true}}}, out);
+  core.step(Restored{id(3, 5), three_voters()}, out);
+  ASSERT_EQ(core.condition(), Condition::normal);
+  const Ticket readmitted = std::get<SaveHardState>(out.back()).ticket;
+  const auto refusal_waits_for = [&] {
+    core.step(Received{kB, {GroupId(1), Term(3), Incarnation(1), AppendRequest{id(3, 9), {}, 0, {}}}}, out);
+    return std::get<Outgoing>(out.back()).after_hard_state;
+  };
+  EXPECT_EQ(refusal_waits_for(), readmitted);
+  core.step(HardStateDurable{readmitted}, out);
+  EXPECT_EQ(refusal_waits_for(), Ticket());
+}
+
 TEST(Compaction, WhoForgotPassesTheTermsOfVotersThatCameLater) {
   // The term of a new voter could be overlooked, if it is told while another one is silent that a snapshot then removes.
   const NodeId late(4);

@@ -186,6 +186,7 @@ void Core::on(const HardStateDurable& input, Output& out) {
   REEL_ASSERT(input.ticket <= hard_ticket_);
   disk_failed_ = false;
   hard_durable_ = std::max(hard_durable_, input.ticket);
+  if (!hard_.forgot && hard_state_durable()) barrier_.reset();
   if (role_ == Role::candidate) count_campaign(out);
 }
 

@@ -42,8 +42,9 @@ void Core::receive(NodeId from, const PeerMessage& message, const TermReply& rep
   const auto at = std::lower_bound(recalled_.begin(), recalled_.end(), from,
                                    [](const Recalled& one, NodeId node) { return one.node < node; });
   if (at != recalled_.end() && at->node == from) {
-    at->remembers =
-        reply.remembers;  // its term was enough then; by now it may be one that followed from ours
+    // What it said without memory may be below what it knew. Once there is a barrier, its term may be one that followed from ours.
+    if (!barrier_ && !at->remembers && reply.remembers) at->term = std::max(at->term, message.term);
+    at->remembers = reply.remembers;
   } else {
     recalled_.insert(at, {from, message.term, reply.remembers});
   }
@@ -85,8 +86,7 @@ void Core::readmit(Output& out) {
   if (!hard_.forgot || !barrier_) return;
   const Index held = std::min(commit_, durable_);
   if (term_at(held) <= highest_recalled() || is_damaged_up_to(held) || !all_recalled()) return;
-  hard_.forgot = false;
-  barrier_.reset();
+  hard_.forgot = false;  // the barrier stays until that is durable
   recalled_.clear();
   save_hard_state(out);
 }

@@ -81,6 +81,8 @@ void Core::follow(NodeId leader, const AppendRequest& request, Output& out) {
 void Core::answer(NodeId leader, AppendReply reply, Output& out, Ticket after_append,
                   Ticket after_hard_state) {
   reply.forgot = hard_.forgot;
+  // To count again is a promise, even in a refusal: it makes all that was acknowledged before count.
+  if (!hard_.forgot && barrier_) after_hard_state = promise_ticket();
   send(leader, reply, out, after_append, after_hard_state);
 }
 
