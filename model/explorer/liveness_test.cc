@@ -66,10 +66,11 @@ TEST(Liveness, NoStateIsADeadEnd) {
 
 // A transfer, a new connection, a stalled disk or a full window could.
 TEST(Liveness, NoMoveOfALeaderIsADeadEnd) {
+  const Bounds plain{.nodes = 2, .crashes = 0};
+  const std::uint64_t without = explore(plain).progress.states;
   for (const auto bound :
        {&Bounds::transfers, &Bounds::resets, &Bounds::stalls, &Bounds::window, &Bounds::batch}) {
-    Bounds bounds{.nodes = 2, .crashes = 0};
-    const std::uint64_t without = explore(bounds).progress.states;
+    Bounds bounds = plain;
     bounds.*bound = 1;
     EXPECT_NE(explore(bounds).progress.states, without);
     expect_no_dead_end(bounds);

@@ -425,13 +425,23 @@ TEST(Compaction, CoveredIsNoNack) {
   EXPECT_SOUND(network);
 }
 
-TEST(Compaction, ARefusalWaitsUntilAReadmissionIsDurable) {
-  // A refusal could make a leader count a node that a crash would leave without memory again.
+void tell_term(Core& core, NodeId from, Term term) {
+  Output out;
+  core.step(Received{from, {GroupId(1), term, Incarnation(1), TermReply{Incarnation(1), true}}}, out);
+}
+
+// Node A on a new disk, which both others have told that they are in term 1.
+Core core_without_memory() {
   Core core({.self = kA, .group = GroupId(1), .incarnation = Incarnation(1)},
             {{{}, {}, true}, {}, three_voters(), {}, {}, {}, {}});
+  for (const NodeId from : {kB, kC}) tell_term(core, from, Term(1));
+  return core;
+}
+
+TEST(Compaction, ARefusalWaitsUntilAReadmissionIsDurable) {
+  // A refusal could make a leader count a node that a crash would leave without memory again.
+  Core core = core_without_memory();
   Output out;
-  for (const NodeId from : {kB, kC})
-    core.step(Received{from, {GroupId(1), Term(1), Incarnation(1), TermReply{Incarnation(1), true}}}, out);
   core.step(Restored{id(3, 5), three_voters()}, out);
   ASSERT_EQ(core.condition(), Condition::normal);
   const Ticket readmitted = std::get<SaveHardState>(out.back()).ticket;
@@ -448,16 +458,10 @@ TEST(Compaction, WhoForgotPassesTheTermsOfVotersThatCameLater) {
   // The term of a new voter could be overlooked, if it is told while another one is silent that a snapshot then removes.
   const NodeId late(4);
   const NodeId silent(5);
-  Core core({.self = kA, .group = GroupId(1), .incarnation = Incarnation(1)},
-            {{{}, {}, true}, {}, three_voters(), {}, {}, {}, {}});
+  Core core = core_without_memory();
   Output out;
-  const auto tell = [&](NodeId from, std::uint64_t term) {
-    core.step(Received{from, {GroupId(1), Term(term), Incarnation(1), TermReply{Incarnation(1), true}}}, out);
-  };
-  tell(kB, 1);
-  tell(kC, 1);
   core.step(Restored{id(2, 5), {Index(5), {{kA, late, silent}, {}, {}}}}, out);
-  tell(late, 7);
+  tell_term(core, late, Term(7));
   core.step(Restored{id(2, 9), {Index(9), {{kA, kB, late}, {}, {}}}}, out);
   EXPECT_EQ(core.condition(), Condition::forgetful);
   core.step(TimedOut{Timer::election}, out);
