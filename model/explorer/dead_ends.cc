@@ -1,5 +1,6 @@
 #include "model/explorer/dead_ends.h"
 
+#include <algorithm>
 #include <bit>
 
 #include "model/explorer/liveness.h"
@@ -7,6 +8,19 @@
 #include "node/raft/quorum.h"
 
 namespace reel::explorer {
+
+std::uint64_t DeadEnds::key_of(const std::array<ReplicaNumber, kNodesMax>& nodes, std::uint32_t history,
+                               NodeSet healed) const {
+  std::uint64_t least = UINT64_MAX;
+  for (std::size_t permutation = 0; permutation < permutations_; ++permutation) {
+    std::uint64_t total = histories_.digests(history)[permutation];
+    for (std::uint32_t node = 0; node < bounds_.nodes; ++node) {
+      if (healed[node]) total += steps_.digests(nodes[node])[permutation];
+    }
+    least = std::min(least, total);
+  }
+  return mixed(least);
+}
 
 std::optional<DeadEnd> DeadEnds::find(const std::array<ReplicaNumber, kNodesMax>& nodes,
                                       std::uint32_t history) {
@@ -18,11 +32,9 @@ std::optional<DeadEnd> DeadEnds::find(const std::array<ReplicaNumber, kNodesMax>
     if (bounds_.all_vote() && healed.count() != bounds_.nodes &&
         healed.count() != raft::majority(bounds_.nodes))
       continue;
-    std::uint64_t key = histories_.digests(history)[0];
-    for (std::uint32_t node = 0; node < bounds_.nodes; ++node) {
-      if (healed[node]) key = mixed(key + nodes[node]);
-    }
-    if (!tried_.insert(key) || !are_a_quorum(bounds_, replicas, healed, histories_.at(history))) continue;
+    if (!tried_.insert(key_of(nodes, history, healed)) ||
+        !are_a_quorum(bounds_, replicas, healed, histories_.at(history)))
+      continue;
     ++healings_;
     auto wrong = judge_liveness(bounds_, replicas, healed, histories_.at(history));
     const NodeId first(static_cast<std::uint64_t>(std::countr_zero(bits)) + 1);

@@ -108,7 +108,7 @@ class Search {
         limits_(limits),
         steps_(bounds, limits.shapes != nullptr),
         successors_(bounds, reductions, steps_),
-        dead_ends_(bounds, steps_, successors_.histories()),
+        dead_ends_(bounds, steps_, successors_.histories(), reductions.symmetry),
         frontier_(bounds),
         remembers_(remembers) {}
 

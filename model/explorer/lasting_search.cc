@@ -109,7 +109,7 @@ class LastingSearch {
         sets_(bounds, steps_),
         reactions_(steps_, sets_),
         known_(sets_),
-        dead_ends_(bounds, steps_, histories_) {
+        dead_ends_(bounds, steps_, histories_, reductions.symmetry) {
     // A node without memory begins at term 0 again.
     if (bounds.wipes > 0) reductions_.stale_messages = reductions_.refusals = false;
   }
