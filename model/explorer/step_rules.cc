@@ -33,6 +33,12 @@ bool names_what_is_ruled_out(const raft::Received& heard, const PeerBody& said, 
          is_beyond(probe->previous, refusal->hint);
 }
 
+// A round has its number within a term (node/message.h). To see one of another term confirm a stale read takes three of them and a crash.
+bool echoes_another_term(const PeerMessage& heard, const PeerMessage& said) {
+  const auto* reply = std::get_if<AppendReply>(&said.body);
+  return reply != nullptr && reply->round != 0 && said.term != heard.term;
+}
+
 }  // namespace
 
 std::optional<std::string> judge_step(Term before, const raft::Input& input, const raft::Core& core,
@@ -43,8 +49,9 @@ std::optional<std::string> judge_step(Term before, const raft::Input& input, con
   if (heard == nullptr) return std::nullopt;
   for (const raft::Effect& effect : out) {
     const auto* sent = std::get_if<raft::Outgoing>(&effect);
-    if (sent != nullptr && sent->to == heard->from &&
-        names_what_is_ruled_out(*heard, sent->message.body, core))
+    if (sent == nullptr || sent->to != heard->from) continue;
+    if (echoes_another_term(heard->message, sent->message)) return "confirms a round of one term in another";
+    if (names_what_is_ruled_out(*heard, sent->message.body, core))
       return "looks for a common entry where it was just told that there is none";
   }
   return std::nullopt;

@@ -1,5 +1,5 @@
-// What one step of a core must not do, although no entry would be lost by it: waste a term, or a round trip. In a small world such a
-// waste is too small to be seen by its cost.
+// What one step of a core must not do, although no entry would be lost by it: waste a term, or a round trip, or confirm a round of another
+// term. A small world is too small for the harm to be seen.
 #pragma once
 
 #include <optional>

@@ -332,6 +332,31 @@ TEST(Raft, AnEarlierRoundConfirmsNoLaterRead) {
   EXPECT_SOUND(network);
 }
 
+TEST(Raft, ARoundOfAnEarlierLifeConfirmsNoRead) {
+  // The refusal of a heartbeat from before a leader's restart could pass for an answer to the round that has its number now.
+  TestNetwork network(3);
+  ASSERT_TRUE(network.elect(kA));
+  for (int i = 0; i < 3; ++i) network.heartbeat(kA);
+  network.fire(kA, Timer::heartbeat);
+  const std::uint64_t round = network.core(kA).round();
+  const Flight heartbeat = std::exchange(network.flights(), {}).front();
+  network.crash(kA);
+  network.restart(kA);
+  network.lose_contact();
+  ASSERT_TRUE(network.elect(kA));
+  network.input(heartbeat.to, Received{kA, heartbeat.message});
+  const Flight refusal = std::exchange(network.flights(), {}).back();
+  network.isolate(kA);
+  network.lose_contact();
+  ASSERT_TRUE(network.elect(kC));
+  while (network.core(kA).round() + 1 < round) network.heartbeat(kA);
+  network.read(kA, 1);
+  ASSERT_EQ(network.core(kA).round(), round);
+  network.input(kA, Received{refusal.from, refusal.message});
+  EXPECT_TRUE(network.node(kA).ready.empty());
+  EXPECT_SOUND(network);
+}
+
 TEST(Raft, LostReadRoundIsRepeated) {
   // A read whose round was lost must not hang until the client gives up (S49).
   TestNetwork network(3);

@@ -17,8 +17,9 @@ constexpr std::size_t kReadsMax = 65536;
 void Core::receive(NodeId from, const PeerMessage& message, const AppendRequest& request, Output& out) {
   if (message.term < term()) {
     ++counters_.stale;
-    // The answer's term tells a leader of the past that its time is over (S14).
-    return answer(from, {false, {}, {}, request.previous.index, request.round}, out);
+    // The answer's term tells a leader of the past that its time is over (S14). It may lead this term, too, in a life that counts
+    // rounds anew: so none is echoed.
+    return answer(from, {false, {}, {}, request.previous.index, 0}, out);
   }
   if (heed_leader(from, message.term, out)) follow(from, request, out);
 }
