@@ -413,7 +413,8 @@ void Group::answer_waiters(Context& context) {
     if (auto answer = answer_of(waiter)) {
       reply(waiter.call, std::move(*answer), context);
     } else {
-      refuse(waiter.call, ErrorCode::expired, context, state_.session_index().value);
+      // Not `expired`, which says that nothing was done with this call. That is what a repetition hears.
+      refuse(waiter.call, ErrorCode::unavailable, context);
     }
     if (!overlay_.has(waiter.session) && !admission_.has(waiter.session)) idle.push_back(waiter.session);
     waiters_.erase(waiters_.begin());

@@ -79,5 +79,24 @@ TEST_F(GroupCommit, CommandsThatNeverPauseLeaveRoomForAppends) {
   EXPECT_EQ(leader_.node.group(GroupId(1))->status().high_water, TxnId(1));
 }
 
+TEST(Answers, WhatWasTakenIsNotRefusedAsExpired) {
+  // Its session is dropped before it is answered. The client would take the call for untouched, and commit it again in another.
+  NodeOptions options = small();
+  options.group.log.sessions.sessions_max = 1;
+  Alone alone(fresh(), 1, options);
+  ASSERT_TRUE(alone.until([&] { return alone.leads(1); }));
+  const auto append = [&](std::uint64_t call, std::uint64_t session) {
+    alone.ask(call, single_append(GroupId(1), {1, session}, Sequence(1)));
+  };
+  append(1, 1);
+  append(2, 2);
+  ASSERT_TRUE(alone.until([&] { return alone.answered<CallError>(1); }));
+  ASSERT_EQ(alone.node().group(GroupId(1))->status().high_water, TxnId(2));
+  EXPECT_EQ(alone.answer<CallError>(1)->code, ErrorCode::unavailable);
+  append(3, 1);
+  ASSERT_TRUE(alone.until([&] { return alone.answered<CallError>(3); }));
+  EXPECT_EQ(alone.answer<CallError>(3)->code, ErrorCode::expired);
+}
+
 }  // namespace
 }  // namespace reel::node

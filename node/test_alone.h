@@ -2,13 +2,39 @@
 #pragma once
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "node/journal/test_life.h"
+#include "node/log/record.h"
 #include "node/node.h"
 
 namespace reel::node {
+
+template <class Value>
+io::Parcel test_parcel(Value value) {
+  static const io::ParcelCodec kCodec{.name = "test",
+                                      .size = [](const void*) { return std::size_t{1}; },
+                                      .encode = [](const void*) { return Bytes(); },
+                                      .decode = nullptr,
+                                      .digest = [](const void*) { return std::uint64_t{0}; }};
+  return io::Parcel::of(std::move(value), kCodec);
+}
+
+// Of one transaction.
+inline AppendCall single_append(GroupId group, const SessionId& session, Sequence sequence,
+                                const log::TransactionInput& input = {}) {
+  std::vector<std::byte> block;
+  log::append_record(block, input);
+  AppendCall call;
+  call.group = group;
+  call.session = session;
+  call.first = sequence;
+  call.count = 1;
+  call.block = Bytes::copy_of(block);
+  return call;
+}
 
 inline NodeOptions small() {
   NodeOptions options;
@@ -30,6 +56,11 @@ class Alone {
   void step(const Event& event) {
     node_.step(now_, event, out_);
     for (Reply& reply : out_.replies) replies.push_back(std::move(reply));
+    for (const Send& send : out_.sends)
+      sent.insert(sent.end(), send.batch.messages.begin(), send.batch.messages.end());
+    for (const Note& note : out_.notes) {
+      if (const auto* mark = std::get_if<NoteMark>(&note)) marks.insert(mark->name);
+    }
     if (out_.halt) {
       halted = out_.halt->why;
       halted_by = out_.halt->code;
@@ -66,13 +97,8 @@ class Alone {
     return found != nullptr && found->core().role() == Role::leader && found->core().has_committed_in_term();
   }
   void ask(std::uint64_t call, const ClientCall& body) {
-    static const io::ParcelCodec kCodec{.name = "call",
-                                        .size = [](const void*) { return std::size_t{1}; },
-                                        .encode = [](const void*) { return Bytes(); },
-                                        .decode = nullptr,
-                                        .digest = [](const void*) { return std::uint64_t{0}; }};
     step(Request{io::CallId(call), io::Rights::read | io::Rights::append | io::Rights::admin,
-                 io::Parcel::of(ClientCall(body), kCodec)});
+                 test_parcel(body)});
   }
   // Nothing: there is no answer yet, or it is another one.
   template <class Result>
@@ -92,7 +118,9 @@ class Alone {
   journal::TestDisk disk;
   std::string halted;
   StopCode halted_by{};
+  std::set<std::string> marks;
   std::vector<Reply> replies;
+  std::vector<PeerMessage> sent;  // where it is told of peers
 
  private:
   Node node_;

@@ -13,18 +13,9 @@
 #include "node/journal/test_life.h"
 #include "node/log/record.h"
 #include "node/node.h"
+#include "node/test_alone.h"
 
 namespace reel::node {
-
-template <class Value>
-io::Parcel test_parcel(Value value) {
-  static const io::ParcelCodec kCodec{.name = "test",
-                                      .size = [](const void*) { return std::size_t{1}; },
-                                      .encode = [](const void*) { return Bytes(); },
-                                      .decode = nullptr,
-                                      .digest = [](const void*) { return std::uint64_t{0}; }};
-  return io::Parcel::of(std::move(value), kCodec);
-}
 
 inline NodeOptions pair_options() {
   NodeOptions options;
@@ -107,13 +98,7 @@ class Pair {
     const std::string text(300, static_cast<char>('a' + sequence_ % 26));
     log::TransactionInput input;
     input.data = std::as_bytes(std::span(text.data(), text.size()));
-    AppendCall call;
-    log::append_record(call_block_, input);
-    call.group = GroupId(1);
-    call.session = {1, 1};
-    call.first = Sequence(++sequence_);
-    call.count = 1;
-    call.block = Bytes::copy_of(std::exchange(call_block_, {}));
+    const AppendCall call = single_append(GroupId(1), {1, 1}, Sequence(++sequence_), input);
     step(replica, Request{io::CallId(sequence_), io::Rights::append, test_parcel(ClientCall(call))});
   }
   // As an operator; likewise.
@@ -157,7 +142,6 @@ class Pair {
   std::deque<Message> messages_;
   std::uint64_t sequence_ = 0;
   std::uint64_t orders_ = UINT32_MAX;  // numbers their calls, downward
-  std::vector<std::byte> call_block_;
 };
 
 }  // namespace reel::node

@@ -545,6 +545,9 @@ void Submitter::on_resolved(const Sent& sent, const ResolveResult& result) {
     outcome.kind = Kind::committed;
     outcome.id = result.committed->id;
     outcome.time = result.committed->time;
+  } else if (request.rejection) {
+    outcome.kind = Kind::failed;
+    outcome.error = request.rejection;
   }
   finish(found->first, std::move(outcome));
 }
@@ -607,7 +610,13 @@ void Submitter::reject(const Sent& sent, const CallError& error, const io::Now& 
   for (const SubmitId id : sent.submits) {
     const auto found = requests_.find(id);
     if (found == requests_.end()) continue;
-    const bool certain = sent.what == Sent::What::append;  // no node takes this content, nor has taken it
+    const bool certain = sent.what == Sent::What::append;  // that this copy was not taken
+    // Limits are each node's own: another may have taken an earlier one.
+    if (certain && error.code == ErrorCode::too_large && found->second.repeated) {
+      found->second.rejection = error;
+      give_up(id, Ending::refused, now);
+      continue;
+    }
     SubmitOutcome outcome =
         outcome_of(id, found->second, certain ? Kind::failed : Kind::unknown, Ending::refused);
     outcome.error = error;

@@ -202,7 +202,8 @@ class Submitter {
     TxnId needs;
     io::Instant due;
     io::Instant deadline;
-    Ending ending{};  // resolving: why
+    Ending ending{};                     // resolving: why
+    std::optional<CallError> rejection;  // resolving: of its last copy
   };
   struct Sent {
     enum class What : std::uint8_t { append, resolve, open } what{};

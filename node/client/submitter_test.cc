@@ -365,6 +365,28 @@ TEST(Submitter, FindsTheOneThatIsMalformed) {
   EXPECT_EQ(bench.only_outcome().kind, Kind::committed);
 }
 
+// What one leader has committed could be called failed, because the next one has a lower limit.
+TEST(Submitter, ResolvesWhatIsTooLargeTheSecondTime) {
+  for (const bool commits : {false, true}) {
+    Bench bench;
+    bench.submit();
+    bench.open();
+    std::int64_t ms = 1;
+    for (const ErrorCode code : {ErrorCode::not_leader, ErrorCode::too_large}) {
+      const auto sent = bench.pump_on(ms);
+      bench.reply(sent.at(0), error(code), ms);
+    }
+    ASSERT_FALSE(bench.submitter.has_outcomes());
+    ResolveResult result;
+    if (commits) result.committed = CommittedRun{Sequence(2), 1, TxnId(5), 6};
+    const auto resolve = bench.pump_on(ms);
+    bench.reply(resolve.at(0), result, ms);
+    const SubmitOutcome outcome = bench.only_outcome();
+    EXPECT_EQ(outcome.kind, commits ? Kind::committed : Kind::failed);
+    EXPECT_EQ(outcome.error.has_value(), !commits);
+  }
+}
+
 // An application could make something that is too large, and have the whole client refused for it.
 TEST(Submitter, RefusesWhatIsTooLargeItself) {
   Bench bench;
