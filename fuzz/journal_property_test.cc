@@ -1,19 +1,16 @@
 // The journal under random histories: appends to several groups, truncations, marks, logs that are forgotten or go on from
-// elsewhere, completions in any order, killed processes and power losses at any moment, with any subset of what was not durable
-// surviving, split sectors included.
+// elsewhere, completions in any order, killed processes and power losses at any moment, also of a recovery, with any subset of what was not
+// durable surviving, split sectors included.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 
-#include <cstdlib>
 #include <iostream>
-#include <sstream>
 
+#include "fuzz/property.h"
 #include "node/journal/test_life.h"
 
 namespace reel::journal {
 namespace {
-
-using Fate = TestDisk::Fate;
 
 // One step of a history; what `a` and `b` mean depends on the verb, and every value means something.
 struct Step {
@@ -27,19 +24,22 @@ struct Step {
     complete,
     settle,
     power_loss,
-    kill
+    kill,
+    short_lives
   } verb{};
   std::uint32_t a = 0;
   std::uint32_t b = 0;
 };
 
 void showValue(const Step& step, std::ostream& out) {
-  static constexpr const char* kNames[] = {"append", "truncate", "forget", "restart",    "pump",
-                                           "mark",   "complete", "settle", "power_loss", "kill"};
+  static constexpr const char* kNames[] = {"append",     "truncate", "forget",     "restart",
+                                           "pump",       "mark",     "complete",   "settle",
+                                           "power_loss", "kill",     "short_lives"};
   out << kNames[static_cast<std::size_t>(step.verb)] << "(" << step.a << ", " << step.b << ")";
 }
 
-rc::Gen<Step> any_step() {
+// One verb is far more frequent than usual: some bugs need a rare one twice in a row (Groce et al., "Swarm testing", 2012).
+rc::Gen<Step> any_step(Step::Verb frequent) {
   const auto verb = rc::gen::weightedElement<Step::Verb>({{30, Step::Verb::append},
                                                           {4, Step::Verb::truncate},
                                                           {6, Step::Verb::forget},
@@ -48,8 +48,10 @@ rc::Gen<Step> any_step() {
                                                           {3, Step::Verb::mark},
                                                           {40, Step::Verb::complete},
                                                           {2, Step::Verb::settle},
-                                                          {5, Step::Verb::power_loss},
-                                                          {3, Step::Verb::kill}});
+                                                          {4, Step::Verb::power_loss},
+                                                          {2, Step::Verb::kill},
+                                                          {2, Step::Verb::short_lives},
+                                                          {20, frequent}});
   return rc::gen::build<Step>(rc::gen::set(&Step::verb, verb),
                               rc::gen::set(&Step::a, rc::gen::arbitrary<std::uint32_t>()),
                               rc::gen::set(&Step::b, rc::gen::arbitrary<std::uint32_t>()));
@@ -148,13 +150,9 @@ class History {
         if (life_->disk.pending() > 0) life_->finish(step.a % life_->disk.pending());
         break;
       case Step::Verb::settle: life_->settle(); break;
-      case Step::Verb::power_loss: reboot(TestDisk(life_->disk.crash(fates(step)))); break;
-      case Step::Verb::kill: {
-        TestDisk disk = std::move(life_->disk);
-        disk.kill();
-        reboot(std::move(disk));
-        break;
-      }
+      case Step::Verb::power_loss: reboot(without_power(life_->disk, step)); break;
+      case Step::Verb::kill: reboot(killed(std::move(life_->disk))); break;
+      case Step::Verb::short_lives: reboot(after_short_lives(std::move(life_->disk), step)); break;
     }
     RC_ASSERT(life_->journal->durable() <= life_->journal->last());
     RC_ASSERT(!life_->journal->failed());
@@ -162,18 +160,37 @@ class History {
   void lose_power() { apply({Step::Verb::power_loss, 12345, 6789}); }
 
  private:
-  // Mostly lost or mostly kept, or half and half, by the step's own numbers.
-  std::vector<Fate> fates(const Step& step) const {
-    std::vector<Fate> fates;
-    for (std::size_t i = 0; i < life_->disk.units().size(); ++i) {
-      const std::uint64_t draw = io::keyed_hash(step.a, {step.b, i}) % 8;
-      const std::uint64_t kept_below = 1 + step.b % 8;
-      fates.push_back(draw < kept_below ? Fate::kept : draw == 7 ? Fate::garbage : Fate::lost);
-      if (life_->disk.units()[i].kind != TestDisk::Unit::Kind::write && fates.back() == Fate::garbage) {
-        fates.back() = Fate::lost;
+  static TestDisk killed(TestDisk disk) {
+    disk.kill();
+    return disk;
+  }
+
+  static TestDisk without_power(const TestDisk& disk, const Step& step) {
+    return TestDisk(disk.crash(drawn_fates(disk, io::keyed_hash(step.a, {step.b}))));
+  }
+
+  // One to three that end during their recovery, each in either way, after some changes to the disk.
+  TestDisk after_short_lives(TestDisk disk, const Step& step) {
+    std::uint64_t draws = 0;
+    const auto below = [&](std::uint64_t end) { return io::keyed_hash(step.b, {step.a, ++draws}) % end; };
+    for (std::uint64_t lives = 1 + below(3);; --lives) {
+      disk = below(2) == 0 ? killed(std::move(disk)) : without_power(disk, step);
+      if (lives == 0) return disk;
+      node::DiskQueue queue;
+      Recovery recovery(options_, test_stamp(++incarnation_), marks_, front_of(disk, queue));
+      recovery.start(queue);
+      std::uint64_t changes = below(1 + below(10));
+      for (disk.take(queue); disk.pending() > 0; disk.take(queue)) {
+        const std::size_t next = below(disk.pending());
+        const io::DiskVerb verb = disk.request(next).verb;
+        const bool looks =
+            verb == io::DiskVerb::list || verb == io::DiskVerb::open || verb == io::DiskVerb::read;
+        if (!looks && changes-- == 0) break;
+        recovery.on_disk(disk.finish(next), queue);
       }
+      if (!recovery.done()) continue;
+      if (const auto recovered = recovery.take(); !recovered) RC_FAIL(recovered.error().text);
     }
-    return fates;
   }
 
   // The new life must have exactly a prefix of what the old one wrote, and at least what was acknowledged.
@@ -242,42 +259,26 @@ class History {
   std::uint64_t incarnation_ = 0;
 };
 
-constexpr int kHistories = 8'000;
-constexpr int kStepsMax = 250;
-constexpr std::uint64_t kSeed = 1;
-
 // Could any crash image recover to something that was never the log, or to less than was acknowledged?
 TEST(JournalProperty, AnyCrashImageRecoversToALegalPrefix) {
-  rc::detail::TestParams params = rc::detail::configuration().testParams;
-  // The same histories in every run; RC_PARAMS="seed=…" explores others, as many.
-  if (std::getenv("RC_PARAMS") == nullptr) params.seed = kSeed;
-  params.maxSuccess = kHistories;
-  params.maxSize = kStepsMax;
-  rc::detail::TestMetadata metadata;
-  metadata.id = "journal";
   Reached reached;
-  const auto result = rc::detail::checkTestable(
-      [&] {
-        Options options = small_options();
-        options.identity_sectors = *rc::gen::element(2u, 3u, 5u, 12u, 40u);
-        options.batches_in_flight_max = *rc::gen::inRange(1u, 7u);
-        options.eager_batches_max = *rc::gen::inRange(1u, 7u);
-        options.batch_records_max = *rc::gen::element(1u, 2u, 48u);
-        options.batch_bytes_max = *rc::gen::element(4096u, 40'000u);
-        options.syncs_in_flight_max = *rc::gen::inRange(1u, 4u);
-        options.files_ahead = *rc::gen::inRange(0u, 3u);
-        options.spare_files_max = *rc::gen::inRange(0u, 3u);
-        const auto steps = *rc::gen::container<std::vector<Step>>(any_step());
-        History history(options, reached);
-        for (const Step& step : steps) history.apply(step);
-        history.lose_power();
-      },
-      metadata, params);
-  if (!result.is<rc::detail::SuccessResult>()) {
-    std::ostringstream text;
-    rc::detail::printResultMessage(result, text);
-    ADD_FAILURE() << text.str();
-  }
+  fuzz::check_property({.cases = 8'000, .size_max = 250}, [&] {
+    Options options = small_options();
+    options.identity_sectors = *rc::gen::element(2u, 3u, 5u, 12u, 40u);
+    options.batches_in_flight_max = *rc::gen::inRange(1u, 7u);
+    options.eager_batches_max = *rc::gen::inRange(1u, 7u);
+    options.batch_records_max = *rc::gen::element(1u, 2u, 48u);
+    options.batch_bytes_max = *rc::gen::element(4096u, 40'000u);
+    options.syncs_in_flight_max = *rc::gen::inRange(1u, 4u);
+    options.files_ahead = *rc::gen::inRange(0u, 3u);
+    options.spare_files_max = *rc::gen::inRange(0u, 3u);
+    const int frequent =
+        *rc::gen::resize(rc::kNominalSize, rc::gen::inRange(0, static_cast<int>(Step::Verb::power_loss)));
+    const auto steps = *rc::gen::container<std::vector<Step>>(any_step(static_cast<Step::Verb>(frequent)));
+    History history(options, reached);
+    for (const Step& step : steps) history.apply(step);
+    history.lose_power();
+  });
   std::cout << reached.boots << " boots, " << reached.acknowledged << " records acknowledged, "
             << reached.survived << " survived unacknowledged, " << reached.cut << " cut, " << reached.rolls
             << " files made, " << reached.given_back << " given back, " << reached.recycled << " recycled, "

@@ -7,11 +7,11 @@
 #include <rapidcheck.h>
 #include <rapidcheck/gtest.h>
 
-#include <cstdlib>
 #include <iostream>
 #include <ostream>
 #include <set>
 
+#include "fuzz/property.h"
 #include "node/raft/test_network.h"
 
 namespace reel::raft {
@@ -414,27 +414,12 @@ void run(std::uint32_t nodes, const std::vector<Action>& actions, std::uint64_t 
 // `schedules` runs of `length_max` actions or fewer on `nodes` nodes.
 Reached check_schedules(std::uint32_t nodes, int schedules, int length_max, Bodies bodies = Bodies::whole) {
   Reached reached;
-  rc::detail::TestParams params = rc::detail::configuration().testParams;
-  // The same schedules in every run; RC_PARAMS="seed=…" explores others.
-  if (std::getenv("RC_PARAMS") == nullptr) params.seed = kSeed;
-  params.maxSuccess = schedules;
-  params.maxSize = length_max;
   const rc::Gen<std::vector<Action>> actions = rc::gen::container<std::vector<Action>>(any_action(nodes));
-  rc::detail::TestMetadata metadata;
-  metadata.id = "raft";
-  const auto result = rc::detail::checkTestable(
-      [&] {
-        const std::vector<Action> drawn = *actions;
-        const std::uint64_t buggify =
-            *rc::gen::weightedElement<std::uint64_t>({{3, 0}, {1, drawn.size() + 1}});
-        run(nodes, drawn, buggify, bodies, reached);
-      },
-      metadata, params);
-  if (!result.is<rc::detail::SuccessResult>()) {
-    std::ostringstream text;
-    rc::detail::printResultMessage(result, text);
-    ADD_FAILURE() << nodes << " nodes: " << text.str();
-  }
+  fuzz::check_property({.cases = schedules, .size_max = length_max, .seed = kSeed}, [&] {
+    const std::vector<Action> drawn = *actions;
+    const std::uint64_t buggify = *rc::gen::weightedElement<std::uint64_t>({{3, 0}, {1, drawn.size() + 1}});
+    run(nodes, drawn, buggify, bodies, reached);
+  });
   std::cout << nodes << " nodes: " << reached.schedules << " schedules, " << reached.actions << " actions, "
             << reached.elections << " elections, " << reached.committed << " committed, " << reached.cuts
             << " cuts, " << reached.crashes << " crashes, " << reached.reads << " reads, " << reached.torn

@@ -1,7 +1,5 @@
 #include "node/journal/file_maker.h"
 
-#include <algorithm>
-
 #include "io/ports/assert.h"
 
 namespace reel::journal {
@@ -35,7 +33,7 @@ void FileMaker::submit(io::DiskVerb verb, node::DiskQueue& out) {
     request.name = file_name(recycled_);
     request.new_name = file_name(file_.sequence);
   }
-  awaited_.push_back(out.submit(owner_, std::move(request)));
+  awaited_ = out.submit(owner_, std::move(request));
 }
 
 void FileMaker::start(node::DiskQueue& out) {
@@ -46,35 +44,35 @@ void FileMaker::start(node::DiskQueue& out) {
   submit(io::DiskVerb::create, out);
 }
 
-void FileMaker::write_headers(node::DiskQueue& out) {
-  FileHeader header{stamp_, file_.sequence, 0, file_.geometry, recycled_};
-  for (const std::uint64_t offset : {std::uint64_t{0}, file_.geometry.header_copy_at()}) {
-    header.offset = offset;
-    awaited_.push_back(out.submit(
-        owner_, sector_write(file_.file, offset, [&](auto sector) { encode_file_header(header, sector); })));
-  }
+void FileMaker::write_header(std::uint64_t offset, node::DiskQueue& out) {
+  const FileHeader header{stamp_, file_.sequence, offset, file_.geometry, recycled_};
+  awaited_ = out.submit(
+      owner_, sector_write(file_.file, offset, [&](auto sector) { encode_file_header(header, sector); }));
 }
 
 bool FileMaker::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
-  const auto it = std::find(awaited_.begin(), awaited_.end(), result.op);
-  if (it == awaited_.end()) return false;
-  awaited_.erase(it);
+  if (result.op != awaited_) return false;
+  awaited_.reset();
   if (result.status != io::DiskStatus::ok) {
     lacks_space_ = result.status == io::DiskStatus::no_space && result.verb == io::DiskVerb::create;
-    if (!failure_) {
-      failure_ =
-          "making journal file " + file_name(file_.sequence) + " failed (" + io::name_of(result.verb) + ": " +
-          io::name_of(result.status) +
-          (result.status == io::DiskStatus::no_space ? "): free some space, then start the node again"
-                                                     : "): check the device, then start the node again");
-    }
+    failure_ = "making journal file " + file_name(file_.sequence) + " failed (" + io::name_of(result.verb) +
+               ": " + io::name_of(result.status) +
+               (result.status == io::DiskStatus::no_space ? "): free some space, then start the node again"
+                                                          : "): check the device, then start the node again");
     return true;
   }
-  if (failure_ || !awaited_.empty()) return true;
   switch (step_) {
     case Step::naming:
+      step_ = Step::writing_copy;
+      write_header(file_.geometry.header_copy_at(), out);
+      break;
+    case Step::writing_copy:
+      step_ = Step::syncing_copy;
+      submit(io::DiskVerb::sync, out);
+      break;
+    case Step::syncing_copy:
       step_ = Step::writing;
-      write_headers(out);
+      write_header(0, out);
       break;
     case Step::writing:
       step_ = Step::syncing;

@@ -1,11 +1,10 @@
 // Makes one journal file in a way that a crash can interrupt anywhere: zeros, or the new name of a file that was given back;
-// both headers, data sync, directory sync. Until done() nothing of it counts, and Recovery removes a file that was only half
-// made.
+// the header's copy, data sync, the header, data sync, directory sync. Until done() nothing of it counts, and Recovery removes a
+// file that was only half made.
 #pragma once
 
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "node/journal/journal.h"
 
@@ -27,8 +26,17 @@ class FileMaker {
   const JournalFile& file() const { return file_; }
 
  private:
-  enum class Step : std::uint8_t { idle, naming, writing, syncing, syncing_directory, done };
-  void write_headers(node::DiskQueue& out);
+  enum class Step : std::uint8_t {
+    idle,
+    naming,
+    writing_copy,
+    syncing_copy,
+    writing,
+    syncing,
+    syncing_directory,
+    done
+  };
+  void write_header(std::uint64_t offset, node::DiskQueue& out);
   void submit(io::DiskVerb verb, node::DiskQueue& out);
 
   node::DiskOwner owner_;
@@ -36,7 +44,7 @@ class FileMaker {
   JournalFile file_;
   std::uint64_t recycled_ = 0;
   Step step_ = Step::idle;
-  std::vector<io::DiskOpId> awaited_;
+  std::optional<io::DiskOpId> awaited_;
   std::optional<std::string> failure_;
   bool lacks_space_ = false;
 };

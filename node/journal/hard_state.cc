@@ -133,7 +133,7 @@ void HardStateTable::save_life(NodeId peer, Incarnation life) {
     if (home != home_.end() && pages_[home->second].at(place).vote != peer) continue;
     const bool full =
         std::ranges::all_of(pages_, [](const auto& page) { return page.size() == kHardStatesPerPage; });
-    if (home != home_.end() || !full) save(place, {Term(life.value), peer});
+    if (home != home_.end() || !full) last_life_ = save(place, {Term(life.value), peer});
     return;
   }
 }

@@ -129,6 +129,7 @@ class Journal::Impl {
     // In order of LSN. What a truncation voids stays in it until that is durable: a crash may bring it back.
     std::vector<LogStart> starts;
     std::uint32_t cuts = 0;       // truncations that are not durable yet
+    Lsn last_cut{};               // of those that are in a batch
     std::uint64_t kept_from = 0;  // the file of the first start, as kept_ has it; 0: none
   };
   // How many queued records the next batch takes.
@@ -305,11 +306,12 @@ void Journal::Impl::drop_undecided(GroupId group, Index from, Index end) {
   undecided_.erase(undecided_.lower_bound({group, from}), undecided_.lower_bound({group, end}));
 }
 
-// An entry begins its group's share of a file if it is the first there, or the first since a truncation took that one.
+// An entry begins its group's share of a file if it is the first there, or the first since a truncation, which may take that one.
+// Its index does not tell: the log may have gone on from elsewhere since.
 void Journal::Impl::note_start(const LogStart& start, GroupId group) {
   Places& places = groups_.at(group);
   if (!places.starts.empty() && places.starts.back().file_sequence == start.file_sequence &&
-      places.starts.back().index < start.index)
+      places.starts.back().lsn > places.last_cut)
     return;
   places.starts.push_back(start);
   keep_from_first_start(group, places);
@@ -520,7 +522,10 @@ void Journal::Impl::write_batch(const Plan& plan, node::DiskQueue& out) {
       case RecordKind::repair:
         flight.placed.push_back({group, index, queued.lsn, at, find(group, index).value_or(Location{})});
         break;
-      case RecordKind::truncation: flight.cuts.push_back({group, index, queued.lsn}); break;
+      case RecordKind::truncation:
+        flight.cuts.push_back({group, index, queued.lsn});
+        groups_.at(group).last_cut = queued.lsn;
+        break;
     }
     batch.records.push_back(std::move(queued.record));
     queue_.pop_front();

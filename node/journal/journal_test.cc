@@ -434,6 +434,20 @@ TEST(Journal, AFileStaysUntilTheTruncationThatFreesItIsDurable) {
   EXPECT_EQ(life.journal->first_file(), 2u);
 }
 
+// Could a file go with acknowledged entries in it, because the one that kept it was cut, and the log went on from a later index?
+TEST(Journal, WhatFollowsACutAndARestartKeepsItsFile) {
+  Life life = fresh();
+  life.append(GroupId(1), 10);
+  life.truncate(GroupId(1), Index(1));
+  life.restart(GroupId(1), Index(5));
+  life.append(GroupId(1), 10);
+  while (life.journal->current_file() < 3) {
+    life.forget(GroupId(2), life.append(GroupId(2), 10).identity.index + 1);
+    life.settle();
+  }
+  EXPECT_EQ(Life(life.disk.image(), life.options, 2, marks_of(life)).logs, life.logs);
+}
+
 // Could the superblock rot while a node is up, until the next life looks for files that were given back?
 TEST(Journal, ASuperblockThatRotsIsWrittenAnew) {
   Life first = fresh(small_files(0));

@@ -254,10 +254,11 @@ void PageTable::choose(node::DiskQueue& out) {
     stamp_.node = newest->stamp.node;
     if (stamp_.incarnation.value == 0 || kind_ == PageKind::superblock)
       stamp_.incarnation = newest->stamp.incarnation;
-    if (whole < 2) changed_.insert(i);
+    if (whole < 2) next_changed_.insert(i);
   }
   copies_ = std::vector<Copy>();
-  // What was read may have come from a cache: it counts when it is synced, changed or not.
+  // What was read may have come from a cache: it counts when it is synced, changed or not. Only then may the generation before it
+  // be written over.
   step_ = Step::healing;
   start_round(out);
 }
@@ -296,7 +297,7 @@ void PageTable::start_round(node::DiskQueue& out) {
       awaited_.push_back(out.submit(owner_, std::move(write)));
     }
   }
-  changed_ = std::exchange(changed_twice_, {});
+  changed_ = std::exchange(next_changed_, {});
   if (!syncing_) return;
   io::DiskRequest sync;
   sync.verb = io::DiskVerb::sync;
@@ -330,7 +331,9 @@ void PageTable::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
     return;
   }
   syncing_ = false;
-  if (step_ == Step::healing) step_ = Step::ready;
+  if (step_ != Step::healing) return;
+  if (!changed_.empty()) return start_round(out);
+  step_ = Step::ready;
 }
 
 // ---- verification
@@ -375,7 +378,7 @@ void PageTable::write_anew(std::uint64_t offset) {
   const Slot& slot = pages_[page];
   const bool newest = at / pages_.size() / 2 == slot.generation % 2;
   changed_.insert(page);
-  if (newest) changed_twice_.insert(page);
+  if (newest) next_changed_.insert(page);
   if (slot.generation - (newest ? 0u : 1u) >= slot.whole_from) damages_.push_back(offset);
 }
 

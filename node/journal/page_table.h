@@ -131,7 +131,7 @@ class PageTable {
   std::vector<Copy> copies_;  // in order of sector; empty once recovered
   std::vector<Slot> pages_;
   std::set<std::size_t> changed_;
-  std::set<std::size_t> changed_twice_;  // both generations are written anew
+  std::set<std::size_t> next_changed_;  // for the round after that
   std::vector<std::uint64_t> damages_;
   std::vector<io::DiskOpId> awaited_;  // of the running round
   bool syncing_ = false;

@@ -212,6 +212,7 @@ class Recovery::Impl {
     std::string name;
     std::uint64_t size = 0;
     bool usable = false;         // a header was read
+    bool by_copy = false;        // and it was not the first
     bool holds_batches = false;  // although no header was read
     JournalFile journal;
   };
@@ -473,6 +474,7 @@ void Recovery::Impl::on_header(const Op& op, const io::DiskResult& result, node:
   }
   if (header && !misnamed && header->offset == op.offset && header->geometry.file_bytes == file.size) {
     file.usable = true;
+    file.by_copy = op.offset != 0;
     file.journal.geometry = header->geometry;
     file.journal.recycled = header->recycled;
     file.journal.body_end = header->geometry.body_begin();
@@ -721,15 +723,26 @@ void Recovery::Impl::build_logs() {
 // The tail is the last file that anything was ever written to; a new life goes on behind all of that.
 void Recovery::Impl::prepare_tail(node::DiskQueue& out) {
   if (step_ == Step::done) return;
+  const auto may_be_unfinished = [this](std::size_t newest) {
+    return newest > 0 && (found_.empty() || found_.back().file < newest);
+  };
+  if (files_.back().by_copy && may_be_unfinished(files_.size() - 1)) half_made_ = files_.size() - 1;
   if (half_made_) submit(Op{io::DiskVerb::close, *half_made_, 0, 0, 0, 0}, out);
   const std::size_t usable = files_.size() - (half_made_ ? 1 : 0);
   for (std::size_t i = 0; i < usable; ++i) {
     if (files_[i].journal.identities_used > 0) tail_ = i;
   }
-  if (files_[tail_].journal.identities_used < files_[tail_].journal.geometry.identity_sectors) return;
-  if (++tail_ < usable) return;
+  if (files_[tail_].journal.identities_used == files_[tail_].journal.geometry.identity_sectors) ++tail_;
+  // The newest file may have been in the making, with its name and its headers in a cache only. Once a batch is in it, or a file
+  // behind it, it can no longer be taken for half made.
+  const std::size_t newest = usable - 1;
+  if (tail_ >= newest && may_be_unfinished(newest)) {
+    submit(Op{io::DiskVerb::sync, newest, 0, 0, 0, 0}, out);
+    submit(Op{io::DiskVerb::sync_directory, SIZE_MAX, 0, 0, 0, 0}, out);
+  }
+  if (tail_ < usable) return;
   maker_.emplace(node::DiskOwner::journal, stamp_, Geometry{options_.file_bytes, options_.identity_sectors},
-                 files_[usable - 1].journal.sequence + 1);
+                 files_[newest].journal.sequence + 1);
 }
 
 void Recovery::Impl::remove_leftovers(node::DiskQueue& out) {

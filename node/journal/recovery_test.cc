@@ -457,6 +457,22 @@ TEST(Recovery, DeviceErrorsAreAskedAgainAndThenRefused) {
   }
 }
 
+// Could a node whose first file never took a whole batch refuse its own superblock, once that file is given back?
+TEST(Recovery, AFirstFileWithoutABatchIsGivenBack) {
+  TestDisk disk(formatted(small_options()));
+  disk.damage(file_name(1), small_options().identity_sectors, Bytes::copy_of(std::string(kSectorBytes, 'x')));
+  Life life(disk.image(), small_options(), 1);
+  life.append(GroupId(1), 10);
+  life.settle();
+  ASSERT_EQ(life.journal->first_file(), 2u);
+  TestDisk left(life.disk.image());
+  Superblock superblock(kTestCluster, kTestNode);
+  superblock.start(life.queue);
+  run_to_end(superblock, left, life.queue);
+  ASSERT_TRUE(superblock.take().has_value());
+  EXPECT_EQ(Life(left.image(), small_options(), 2).logs, life.logs);
+}
+
 // Could a node that crashes at every boot wear out its identity zone, and then not start any more?
 TEST(Recovery, ACrashLoopRollsToANewFile) {
   Life life = four_batches();

@@ -24,9 +24,10 @@ std::optional<StoredSuperblock> decode_superblock(std::span<const std::byte> con
   stored.front.follows.checksum = from.checksum();
   stored.front.follows.reach = Lsn(from.u64());
   stored.front.follows.batch = from.u64();
-  // Every file that was given back held a batch.
+  // The files that were given back held a batch, unless crashes tore all that was written to them.
   const BatchEnd& follows = stored.front.follows;
-  from.require(stored.front.file_sequence > 1 && follows.batch != 0 && follows.checksum != Checksum{});
+  from.require(stored.front.file_sequence > 1);
+  from.require((follows.batch != 0 && follows.checksum != Checksum{}) || follows == BatchEnd{});
   from.require(follows.batch < UINT64_MAX - kBatchGap - 1 && follows.reach.value < UINT64_MAX - 2 * kLsnGap);
   return from.ok() ? std::optional(stored) : std::nullopt;
 }

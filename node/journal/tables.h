@@ -64,9 +64,10 @@ class HardStateTable {
   bool distrusts_new_groups() const { return home_.contains(kAnyGroup); }
   void trust_new_groups();
 
-  // The latest life that was heard of each of the first kPeersMax peers (node/peer_lives.h); nobody waits until it is durable.
+  // The latest life that was heard of each of the first kPeersMax peers (node/peer_lives.h).
   std::map<NodeId, Incarnation> lives() const;
   void save_life(NodeId peer, Incarnation life);
+  bool are_lives_durable() const { return saved_ >= last_life_; }
 
   // Saves and syncs; several saves in one step share writes and sync. Numbers rise from 1. Requires that the
   // term does not fall and that a vote does not change within a term.
@@ -89,6 +90,7 @@ class HardStateTable {
   std::vector<Entries> pages_;
   std::map<GroupId, std::size_t> home_;
   std::uint64_t last_save_ = 0;
+  std::uint64_t last_life_ = 0;  // the number of its save
   std::uint64_t in_round_ = 0;
   std::uint64_t saved_ = 0;
   bool full_ = false;

@@ -110,6 +110,32 @@ TEST(HardStateTable, EveryCrashKeepsWhatWasSaved) {
   }
 }
 
+// Could a boot that finds half a save in the page cache write over the last durable one, and a power loss then take both?
+TEST(HardStateTable, APowerLossInTheBootAfterAKillKeepsWhatWasSaved) {
+  for (std::size_t completions = 0; completions < 10; ++completions) {
+    TestDisk disk(formatted(small_options()));
+    node::DiskQueue queue;
+    auto table = open_states(disk, queue, 1);
+    for (const std::uint64_t term : {4u, 5u, 6u}) {
+      run_to_end(*table, disk, queue);
+      table->save(GroupId(1), {Term(term), NodeId(2)});
+      table->pump(queue);
+    }
+    disk.take(queue);
+    (void)disk.finish(0);
+    disk.kill();
+    HardStateTable booting(test_stamp(2));
+    booting.recover(queue);
+    disk.take(queue);
+    for (std::size_t i = 0; i < completions && disk.pending() > 0; ++i, disk.take(queue))
+      booting.on_disk(disk.finish(0), queue);
+    for_each_crash(disk, 3, [&](const std::vector<Fate>& fates) {
+      TestDisk left(disk.crash(fates));
+      EXPECT_GE(open_states(left, queue, 3)->get(GroupId(1)).term, Term(5));
+    });
+  }
+}
+
 // Could a node whose directory was made anew take itself for a new one, in groups that it has not heard of yet either?
 TEST(HardStateTable, ALostPastIsRemembered) {
   TestDisk disk;

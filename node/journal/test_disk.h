@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "io/ports/assert.h"
+#include "io/ports/checksum.h"
 #include "io/ports/disk.h"
 #include "node/disk_queue.h"
 #include "node/types.h"
@@ -282,6 +283,20 @@ void for_each_crash(const TestDisk& disk, std::uint32_t kinds, Visit visit) {
     if (i == fates.size()) return;
     fates[i] = static_cast<Fate>(static_cast<std::uint32_t>(fates[i]) + 1);
   }
+}
+
+// One of those assignments, by a seed: all kept, all lost, all torn, or any mixture.
+inline std::vector<TestDisk::Fate> drawn_fates(const TestDisk& disk, std::uint64_t seed) {
+  using Fate = TestDisk::Fate;
+  const std::uint64_t kept_below = seed % 9;
+  const std::uint64_t torn_below = kept_below + seed / 9 % (9 - kept_below);
+  std::vector<Fate> fates;
+  for (const TestDisk::Unit& unit : disk.units()) {
+    const std::uint64_t draw = io::keyed_hash(seed, {fates.size()}) % 8;
+    const bool tears = draw < torn_below && unit.kind == TestDisk::Unit::Kind::write;
+    fates.push_back(draw < kept_below ? Fate::kept : tears ? Fate::garbage : Fate::lost);
+  }
+  return fates;
 }
 
 // Lets a component run until it is done, every request completing at once and in order.

@@ -32,10 +32,11 @@ inline Stamp test_stamp(std::uint64_t incarnation) {
 }
 
 // A data directory as `reel node init` makes it.
-inline TestDisk::Image formatted(const Options& options, std::vector<GroupManifest> groups = {}) {
+inline TestDisk::Image formatted(const Options& options, std::vector<GroupManifest> groups = {},
+                                 Past past = Past::none) {
   TestDisk disk;
   node::DiskQueue queue;
-  Formatter formatter({kTestCluster, kTestNode, Incarnation(0)}, options, std::move(groups));
+  Formatter formatter({kTestCluster, kTestNode, Incarnation(0)}, options, std::move(groups), past);
   formatter.start(queue);
   run_to_end(formatter, disk, queue);
   REEL_CHECK(formatter.done() && formatter.take().has_value() && disk.units().empty());

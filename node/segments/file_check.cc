@@ -42,6 +42,7 @@ void FileCheck::submit(Step step, node::DiskQueue& out) {
     case Step::mending:
       request = journal::sector_write(file_, 0, [&](auto sector) { encode_seal(seal_, sector); });
       break;
+    case Step::syncing_last:
     case Step::syncing: request.verb = io::DiskVerb::sync; break;
     case Step::closing: request.verb = io::DiskVerb::close; break;
     case Step::removing:
@@ -100,7 +101,7 @@ void FileCheck::on_last(const io::DiskResult& result, node::DiskQueue& out) {
   if (seal) {
     seal_ = std::move(*seal);
     seal_.offset = 0;
-    return submit(Step::mending, out);
+    return submit(Step::syncing_last, out);
   }
   const bool others = seal.error() == Problem::unsupported || seal.error() == Problem::foreign;
   if (first_ == Problem::missing && !others) {
@@ -129,10 +130,13 @@ bool FileCheck::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
       break;
     case Step::reading_first: on_first(result, out); break;
     case Step::reading_last: on_last(result, out); break;
+    case Step::syncing_last:
     case Step::mending:
     case Step::syncing:
       if (!ok) {
         judge(Problem::unreadable, out);
+      } else if (step_ == Step::syncing_last) {
+        submit(Step::mending, out);
       } else if (step_ == Step::mending) {
         submit(Step::syncing, out);
       } else {

@@ -51,6 +51,7 @@ class FileCheck {
     opening,
     reading_first,
     reading_last,
+    syncing_last,  // it may have come from a cache
     mending,
     syncing,
     closing,
