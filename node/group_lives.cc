@@ -1,17 +1,21 @@
 // A group and the lives of its peers: a node that refuses what it has acknowledged is told so, and stops if it is true.
 //
-// Rule: what was acknowledged to the leader of a term is held as long as that term lasts, whatever else happens to the node: only
-// a later leader cuts it.
+// Rule: what was acknowledged and is committed is held, whatever else happens to the node. Anything else a later leader may have cut, and
+// the node's term does not tell: a crash may keep the cut and lose the term that it came with.
 #include "node/group.h"
 
 namespace reel::node {
 namespace {
 
 // {0, 0}: nothing, or it lies before what the leader's own log still has.
-EntryId held_by(const raft::Core& core, const raft::Progress* progress) {
-  if (progress == nullptr || progress->match < core.base().index) return {};
-  const auto entry = core.at(progress->match);
+EntryId id_in(const raft::Core& core, Index index) {
+  if (index < core.base().index) return {};
+  const auto entry = core.at(index);
   return entry ? entry->id() : core.base();
+}
+
+EntryId held_by(const raft::Core& core, const raft::Progress* progress) {
+  return progress == nullptr ? EntryId() : id_in(core, progress->match);
 }
 
 }  // namespace
@@ -34,6 +38,8 @@ void Group::on_refused_append(NodeId from, const PeerMessage& message, Context& 
   if (const EntryId now = held_by(core_, progress); progress != nullptr && now.index > held.entry.index)
     held = {core_.term(), progress->incarnation, now};
   if (reply.rejected == Index() || reply.rejected > held.entry.index) return;
+  if (held.entry.index > core_.commit()) held.entry = id_in(core_, core_.commit());
+  if (held.entry == EntryId()) return;
   // Often it is but a late answer: whoever is asked knows.
   remind(from, {held.life, held.entry}, context);
 }
@@ -56,11 +62,13 @@ void Group::take_reminder(NodeId from, Term term, const Reminder& reminder, Cont
                     "; this is " + std::to_string(life.value) + ")"
               : "knows that it acknowledged entry " + std::to_string(entry.index.value) + " of term " +
                     std::to_string(entry.term.value) + ", which it does not hold";
-  fail(
-      "this node has forgotten what it promised: node " + std::to_string(from.value) + " " + what +
-          "; its directory is an old copy, or its device loses what was synced: do not start it again, and " +
-          journal::kMakeAnew,
-      StopCode::forgotten);
+  // Lives are numbered by the clock that their directory was made by, and an earlier one's may have been ahead.
+  const std::string after =
+      same_directory(reminder.life, life) ? "" : ", and --after-life " + std::to_string(reminder.life.value);
+  fail("this node has forgotten what it promised: node " + std::to_string(from.value) + " " + what +
+           "; its directory is an old copy, or its device loses what was synced: " + journal::kMakeAnew +
+           after,
+       StopCode::forgotten);
 }
 
 }  // namespace reel::node

@@ -63,7 +63,7 @@ struct AppendReply {
   Index match;     // accepted: durable here and equal to the leader's log up to this index
   EntryId hint;    // rejected: where to try next: last entry with index <= previous and term <= previous.term
   Index rejected;  // rejected: the request's previous.index, to tell late answers
-  std::uint64_t round = 0;   // echo
+  std::uint64_t round = 0;   // echo; 0 to a request of an earlier term
   bool forgot = false;       // the sender does not know what it promised before: its voice does not count
   bool lacks_space = false;  // the sender could not take clients' appends if it led: its disk is full
   bool operator==(const AppendReply&) const = default;
@@ -94,8 +94,9 @@ struct SnapshotOffer {
 };
 
 // To a node that speaks as if it had never been what the sender knows of it: a life later than its own was heard of, or in
-// `life` it acknowledged `entry` to the sender, in the sender's term, and now it refuses it. If that is true, its disk is an old
-// copy or has lost what it had confirmed, and it must not go on. {0, 0}: it is about the life alone.
+// `life` it acknowledged `entry` to the sender, in the sender's term, which is committed, and now it refuses it or a later one. If
+// it lacks it, its disk is an old copy or has lost what it had confirmed, and it must not go on.
+// {0, 0}: it is about the life alone.
 // Whoever connects sends one, too: the latest life that it has heard of, {0} if none, which mostly is no news to the receiver.
 struct Reminder {
   Incarnation life;

@@ -217,7 +217,9 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
                                           " could begin with is whole: " + journal::kMakeAnew},
                   out);
     }
-    if (log.before && state.base.index + 1 == group.first && *log.before != state.base) {
+    // The snapshot took this log's place, and a crash came before the journal said so. The entry before it may be gone already.
+    const bool falls = !log.entries.empty() && log.entries.front().term < state.base.term;
+    if (state.base.index + 1 == group.first && (falls || log.before.value_or(state.base) != state.base)) {
       journal_->restart(group.group, group.first);
       log = {};
     }
@@ -494,6 +496,8 @@ void Node::on_batch(const ReceivedParcel& received, Context& context) {
       if (context.out.wants_notes) context.out.notes.push_back(NoteMark{"node.refused_message"});
       continue;
     }
+    // Who is told a term may vote again in any later one: no restart must let us hear its former life (readmission.cc). It asks again.
+    if (std::holds_alternative<TermRequest>(message.body) && !hard_states_->are_lives_durable()) continue;
     const auto* told = std::get_if<Reminder>(&message.body);
     if (told != nullptr && told->entry == EntryId() && told->life < stamp_.incarnation)
       greet(received.from, context);
@@ -716,6 +720,8 @@ void Node::keep_tables(const io::Now& now, Effects& out) {
 void Node::end_amnesia(Effects& out) {
   if (!hard_states_->distrusts_new_groups() || groups_.size() != creating_) return;
   const Group& cluster = *groups_.front();
+  // Only a commit of its present term is sure to come after all that the lost disk knew: a restart lowers the commit index.
+  if (!cluster.core().has_committed_in_term()) return;
   if (cluster.state().applied() < cluster.core().commit()) return;
   const bool all = std::ranges::all_of(groups_, [](const auto& group) {
     const raft::Core& core = group->core();
@@ -781,10 +787,11 @@ bool Node::ready() const { return serving_ && !halted_; }
 
 // For which there is not even a damaged file: between its segments, behind them, or before them.
 bool Node::lacks_history(const Group& group) const {
-  if (archive_->has_hole(group.id())) return true;
   const Group& cluster = *groups_.front();
   const TxnId wanted =
       std::max(cluster.coordinator()->state().low_water(group.id()), group.state().base().next);
+  // Of segments that were dropped together a crash may leave any.
+  if (archive_->has_hole(group.id(), wanted + 1)) return true;
   const TxnId end = archive_->end(group.id()).value_or(segments::Position{}).next_id;
   if (std::max(wanted, end) < group.state().first_id()) return true;
   // After a start, the mark by which segments went may have yet to be applied again.

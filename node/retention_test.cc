@@ -101,17 +101,10 @@ class RetentionTest : public testing::Test {
   }
   void append(std::uint32_t count) {
     const std::vector<std::byte> data(1024, std::byte{7});
+    log::TransactionInput input;
+    input.data = data;
     for (std::uint32_t i = 0; i < count; ++i) {
-      AppendCall call;
-      log::TransactionInput input;
-      input.data = data;
-      std::vector<std::byte> block;
-      log::append_record(block, input);
-      call.group = group;
-      call.session = {1, 1};
-      call.first = Sequence(++appended);
-      call.count = 1;
-      call.block = Bytes::copy_of(block);
+      const AppendCall call = single_append(group, {1, 1}, Sequence(++appended), input);
       ASSERT_NE(ask<AppendResult>(call), nullptr) << alone.halted;
     }
   }
@@ -142,6 +135,23 @@ class RetentionTest : public testing::Test {
   std::uint64_t calls = 0;
   std::uint64_t appended = 0;
 };
+
+TEST_F(RetentionTest, WhatACrashLeavesOfDroppedSegmentsIsNoDamage) {
+  // Removals become durable in any order: the hole behind a segment that is back could be taken for lost history.
+  append(60);
+  const std::string first = text_of(alone.node().archive()->segment(group, 0)->name());
+  const journal::TestDisk::File before = alone.disk.image().at(first);
+  limit({1, {}});
+  ASSERT_TRUE(alone.until([&] { return status().first_kept > TxnId(20) && alone.disk.pending() == 0; }));
+  journal::TestDisk::Image image = alone.disk.image();
+  image[first] = before;
+  NodeOptions slow = small();
+  slow.retention_interval = io::seconds(60);
+  Alone next(image, 2, slow);
+  ASSERT_TRUE(next.until([&] { return next.leads(1) && next.disk.pending() == 0; })) << next.halted;
+  ASSERT_TRUE(next.node().archive()->has_hole(group));
+  EXPECT_EQ(next.node().disk_report().text, "ok");
+}
 
 TEST_F(RetentionTest, WhatIsDroppedIsSaidToBe) {
   // A reader that is sent on to what cannot be read either never gets anywhere.

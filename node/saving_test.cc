@@ -10,15 +10,7 @@ namespace {
 using journal::TestDisk;
 
 AppendCall numbered_append(std::uint64_t number) {
-  std::vector<std::byte> block;
-  log::append_record(block, {});
-  AppendCall call;
-  call.group = GroupId(1);
-  call.session = {1, 1};
-  call.first = Sequence(number);
-  call.count = 1;
-  call.block = Bytes::copy_of(block);
-  return call;
+  return single_append(GroupId(1), {1, 1}, Sequence(number));
 }
 
 std::size_t files_of(const Alone& alone, segments::FileKind kind) {
@@ -99,6 +91,27 @@ TEST(SavedStates, TheLogBeginsBehindTheOneThatIsLeft) {
   Alone third(without_oldest(second.disk.image()), 3);
   (void)third.until([&] { return third.node().group(GroupId(1)) != nullptr; });
   EXPECT_EQ(base_of(third), base);
+}
+
+TEST(SavingNow, ALogOfOlderTermsDoesNotOutliveItsSnapshot) {
+  // A crash within an installation leaves it there, and an earlier truncation at the same index would pass for its restart.
+  NodeOptions options = small();
+  options.group.compactor.snapshots_kept = 1;
+  Alone first(fresh(), 1, options);
+  ASSERT_TRUE(first.until([&] { return first.leads(1); }));
+  Alone second(first.disk.image(), 2, options);
+  ASSERT_TRUE(second.until([&] { return second.leads(1); }));
+  second.step(SaveNow{});
+  const EntryId base{Term(2), Index(2)};
+  ASSERT_TRUE(second.until([&] { return second.node().group(GroupId(1))->core().base() == base; }));
+  journal::Life stale(second.disk.image(), options.journal, 3, {{GroupId(1), {base.index + 1, base.index}}});
+  stale.term = Term(1);
+  stale.truncate(GroupId(1), base.index + 1);
+  stale.append(GroupId(1), 0, EntryKind::empty);
+  stale.settle();
+  Alone next(stale.disk.image(), 4, options);
+  ASSERT_TRUE(next.until([&] { return next.node().group(GroupId(1)) != nullptr; })) << next.halted;
+  EXPECT_EQ(next.node().group(GroupId(1))->core().last_id(), base);
 }
 
 }  // namespace

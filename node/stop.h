@@ -12,7 +12,7 @@ enum class StopCode : std::uint8_t {
   no_directory,  // there is no data directory: it was never made, or all of it was lost
   damaged,       // no node can go on with the directory. Made anew, it gets from the others what it held
   // It lacks promises that others count on. The directory may be a copy, and its original alive elsewhere: whoever knows that it
-  // is not may make it anew, and nobody starts the node again before.
+  // is not may make it anew, and its host does not start the node again before.
   forgotten,
 };
 

@@ -88,6 +88,7 @@ Core::Core(const Options& options, Recovered recovered)
       accepted_term_(last_id().term) {
   REEL_ASSERT(options_.self != NodeId());
   REEL_ASSERT(commit_ <= last_index());
+  REEL_ASSERT(log().empty() || log().front().term >= base().term);
   REEL_ASSERT(faults_.empty() ||
               (faults_.front().index >= first_index() && faults_.back().index <= last_index()));
   // Journal and hard state are two streams: a crash may keep an entry and lose the term that came with it.

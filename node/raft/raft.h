@@ -82,6 +82,8 @@ struct ConfigurationAt {
 struct TimedOut {
   Timer timer{};
 };
+// Once a TermRequest was given to the core, no VoteReply of an earlier life of its sender may be, also after a restart: it could elect
+// a second leader where two disks were lost (readmission.cc).
 struct Received {
   NodeId from;
   // Entries carry payloads, or none where the host keeps no bodies; configuration entries always do.
@@ -487,7 +489,8 @@ class Core {
   std::vector<std::pair<NodeId, bool>> votes_;  // candidates: answers of this campaign, in order of node id
   std::vector<Said> said_;  // candidates, and leaders while they resolve: in order of index, then node
   std::vector<Recalled> recalled_;  // forgetful: the others' terms, in order of node
-  std::optional<Term> barrier_;     // forgetful: no promise of its own is of a term above it
+  std::optional<Term>
+      barrier_;  // forgetful: no promise of its own is of a term above it; until a readmission is durable
   bool resolving_ = false;
   bool resolving_checked_ = false;  // the quorum timer fired once since
   std::vector<std::pair<NodeId, Progress>> progress_;

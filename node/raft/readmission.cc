@@ -4,7 +4,8 @@
 //
 // 1. It asks all other voters for their terms. Whoever it ever voted for in some term has been in that term, and so has a voter
 //    of each leader that it acknowledged anything to, as long as a majority remembers. So no promise of its own is of a term above
-//    the highest one, B.
+//    the highest one, B. But for a vote that is still on its way to a candidate that has lost its disk, too, and may come to that term
+//    once more: that one's host must not let it in (raft.h, Received).
 // 2. It enters term B + 1, which makes the leader of a term up to B give way (§5.1), and waits for the next one.
 // 3. That one, of a term above B, was elected by a majority of others, and so has every entry that this node helped to commit.
 //    Once an entry of such a term is committed, and durable here, everything before it is here as well, and the node is as good as

@@ -295,10 +295,11 @@ ArchiveTotals Archive::totals() const { return totals_; }
 
 // ---- damage
 
-bool Archive::has_hole(GroupId group) const {
+bool Archive::has_hole(GroupId group, TxnId from) const {
   const auto run = runs_.find(group);
-  const auto are_apart = [](const File* one, const File* next) {
-    return next->seal.summary.begin.entry.index > one->seal.summary.end.entry.index;
+  const auto are_apart = [from](const File* one, const File* next) {
+    const Position& begin = next->seal.summary.begin;
+    return begin.entry.index > one->seal.summary.end.entry.index && begin.next_id >= from;
   };
   return run != runs_.end() && std::ranges::adjacent_find(run->second, are_apart) != run->second.end();
 }

@@ -125,8 +125,8 @@ class Archive {
   [[nodiscard]] std::optional<EntryId> entry_before(GroupId group, Index first) const;
   // Some of ArchiveTotals::damaged is of this group. Cheap, so ask this first.
   [[nodiscard]] bool is_damaged(GroupId group) const { return damaged_.contains(group); }
-  // Between two of its whole segments. Looks at all of them.
-  [[nodiscard]] bool has_hole(GroupId group) const;
+  // Between two of its whole segments, of which the later one begins with transaction `from` or behind it. Looks at all of them.
+  [[nodiscard]] bool has_hole(GroupId group, TxnId from = {}) const;
   // What is known so far: files at once, blocks when somebody reads them. In order. Looks at all files of the group.
   [[nodiscard]] std::vector<Damage> damages(GroupId group) const;
   // Entries [first, last], all of them, without any known damage.
