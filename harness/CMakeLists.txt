@@ -22,7 +22,7 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/stopping.cc replay/time_travel.cc replay/trace_difference.cc replay/trial.cc
             replay/other_worlds.cc replay/culprit.cc simulation/traffic.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
-                      PRIVATE reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
+                      PRIVATE reel_refusal reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.
 set(source_digest ${CMAKE_CURRENT_BINARY_DIR}/source_digest.cc)
 add_custom_target(reel_source_digest BYPRODUCTS ${source_digest} COMMENT "Taking the digest of the sources" VERBATIM
@@ -33,7 +33,7 @@ add_library(reel_campaign STATIC campaign/campaign.cc campaign/campaign_file.cc 
                                  campaign/determinism.cc campaign/run_record.cc campaign/search.cc campaign/workers.cc
                                  ${source_digest})
 target_link_libraries(reel_campaign PUBLIC reel_simulation PRIVATE fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
-add_library(reel_refusal STATIC process/interruption.cc process/progress.cc process/refusal.cc)
+add_library(reel_refusal STATIC process/durable_file.cc process/interruption.cc process/progress.cc process/refusal.cc)
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
                                             command/simulation_flags.cc command/trace.cc command/output_file.cc

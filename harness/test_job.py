@@ -202,7 +202,7 @@ def deeper(run):
     os.environ.setdefault("ASAN_OPTIONS", "malloc_context_size=3")
     # Left out are simulations, of which the next stage has more, and programs that start real nodes by the dozen, which want
     # three cores' worth of work each under sanitizers; one installs a package, which nobody links with sanitizers inside.
-    # And the largest search with healing, five minutes here; a smaller one with a lost disk is among Changes.
+    # And the largest search with healing, minutes here; a smaller one with a lost disk is among Changes.
     ctest(run, "tests under sanitizers", BUILD / "asan", 1800, ["build asan"],
           exclude=r"^(backup|bad_days|durability|torture|bench|client_library|golden_traces)$|^CrashEnumeration\.WithSplitSectors$"
                   r"|^(Noticed|Shrink|Situations|Simulation|Refinement)[./]|^Liveness\.NoLostDiskIsADeadEnd$")

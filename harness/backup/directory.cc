@@ -14,6 +14,7 @@
 #include <span>
 
 #include "harness/disk/sealed_repair.h"
+#include "harness/process/durable_file.h"
 #include "harness/shallow_json.h"
 #include "node/cluster/commands.h"
 
@@ -24,14 +25,9 @@ using nlohmann::ordered_json;
 using segments::FileKind;
 using segments::Position;
 
-constexpr const char* kUnfinished = ".new";  // as segments::text_of_successor()
 constexpr std::uintmax_t kManifestBytesMax = 256u << 20;
 constexpr int kFormat = 2;
 constexpr int kFormatWithoutCut = 1;  // each partition from its first transaction on
-
-std::string failed(const std::string& path, const char* verb) {
-  return path + " cannot be " + verb + " (" + std::strerror(errno) + ")";
-}
 
 ordered_json json_of(const BackupManifest& manifest) {
   ordered_json copied = ordered_json::array();
@@ -126,15 +122,6 @@ bool is_unfinished(const std::string& name) {
   return name == std::string(kBackupManifest) + kUnfinished || segments::successor_from(name);
 }
 
-std::expected<void, std::string> sync_directory(const std::string& directory) {
-  const int handle = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool synced = handle >= 0 && ::fsync(handle) == 0;
-  const std::string why = synced ? "" : failed(directory, "synced");
-  if (handle >= 0) ::close(handle);
-  if (!synced) return std::unexpected(why);
-  return {};
-}
-
 // With those above it, so that a loss of power takes none of them. What cannot be made shows when it is opened.
 std::expected<void, std::string> make_durably(const std::filesystem::path& directory) {
   std::error_code error;
@@ -215,31 +202,6 @@ std::expected<BackupDirectory, std::string> open_and_mend_backup(const std::stri
   return backup;
 }
 
-std::expected<void, std::string> write_durably(const std::string& directory, const std::string& name,
-                                               const std::vector<std::span<const std::byte>>& parts) {
-  const std::filesystem::path path = std::filesystem::path(directory) / name;
-  const std::string temporary = path.string() + kUnfinished;
-  const int file = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (file < 0) return std::unexpected(failed(temporary, "made"));
-  bool good = true;
-  for (std::span<const std::byte> rest : parts) {
-    while (good && !rest.empty()) {
-      const ssize_t wrote = ::write(file, rest.data(), rest.size());
-      good = wrote > 0 || (wrote < 0 && errno == EINTR);
-      if (wrote > 0) rest = rest.subspan(static_cast<std::size_t>(wrote));
-    }
-  }
-  good = good && ::fsync(file) == 0;
-  const std::string why = good ? "" : failed(temporary, "written");
-  ::close(file);
-  if (!good) {
-    ::unlink(temporary.c_str());
-    return std::unexpected(why + ": make room, or give another directory");
-  }
-  if (::rename(temporary.c_str(), path.c_str()) != 0) return std::unexpected(failed(path.string(), "made"));
-  return sync_directory(directory);
-}
-
 std::expected<void, std::string> write_manifest(const std::string& directory,
                                                 const BackupManifest& manifest) {
   const std::string text = json_of(manifest).dump(1) + "\n";
@@ -250,7 +212,7 @@ std::expected<BackupLock, std::string> BackupLock::take(const std::string& path)
   std::error_code error;
   if (const auto made = make_durably(path); !made) return std::unexpected(made.error());
   const int handle = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (handle < 0) return std::unexpected(failed(path, "opened"));
+  if (handle < 0) return std::unexpected(cannot_be(path, "opened"));
   BackupLock lock(handle);
   if (::flock(handle, LOCK_EX | LOCK_NB) != 0) {
     return std::unexpected(path + " is in use by another backup: wait for it, or give another directory");

@@ -82,10 +82,6 @@ struct BackupDirectory {
 // As a file with this name, all of it or the one before.
 [[nodiscard]] std::expected<void, std::string> write_manifest(const std::string& directory,
                                                               const BackupManifest& manifest);
-// The same for any file. `name` is its name in the directory.
-[[nodiscard]] std::expected<void, std::string> write_durably(
-    const std::string& directory, const std::string& name,
-    const std::vector<std::span<const std::byte>>& parts);
 
 // Makes the directory if it is missing and keeps other runs out of it; what a crash has left half made is removed.
 class BackupLock {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "harness/process/durable_file.h"
 #include "io/ports/assert.h"
 #include "node/compactor.h"
 #include "node/log/foreign_entry.h"

@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "harness/campaign/workers.h"
+#include "harness/replay/recording.h"
 #include "io/ports/checksum.h"
 #include "io/ports/hex.h"
 
@@ -28,6 +29,7 @@ class Campaign {
 
   std::expected<CampaignReport, std::string> run() {
     if (auto opened = open_file(); !opened) return std::unexpected(opened.error());
+    tick();
     work([this] { return take_job(); },
          [this](const Job& job, RunRecord record) { done(job, std::move(record)); });
     for (auto& [signature, kind] : report_.failing) {
@@ -71,6 +73,8 @@ class Campaign {
           "'" + options_.file +
           "' was run from other sources: go on with the build that began it, or begin anew");
     }
+    if (content->head.seeds.last == kNoLastSeed && options_.minutes == 0)
+      return std::unexpected("'" + options_.file + "' has no last seed: give --minutes");
     auto opened = CampaignFile::resume(options_.file, *content);
     if (!opened) return std::unexpected(opened.error());
     file_.emplace(*std::move(opened));
@@ -120,7 +124,8 @@ class Campaign {
     if (record.failure) {
       signature = record.failure->signature;
       if (!options_.trace_directory.empty() && record.failure->kind != FailureClass::crash) {
-        record.failure->trace = trace_of(job);
+        if (const std::string path = trace_of(job); !is_there(path) || read_trace(path))
+          record.failure->trace = path;
       }
     }
     const std::uint64_t fresh = report_.add(record);
@@ -138,8 +143,13 @@ class Campaign {
       std::error_code ignored;
       std::filesystem::remove(recorded, ignored);
     }
-    recorded = kind.failure.trace;
-    recordings_.push_back({record.seed, record.respin, false, recorded});
+    recorded = is_there(kind.failure.trace) ? "" : kind.failure.trace;
+    recordings_.push_back({record.seed, record.respin, false, kind.failure.trace});
+  }
+
+  static bool is_there(const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::exists(path, ignored);
   }
 
   // Campaigns may share the directory: with other options a seed is another run.
@@ -171,7 +181,7 @@ class Campaign {
   NoveltySearch novelty_;
   std::uint64_t begun_ = 0;  // runs of a search for novelty
   std::deque<Job> recordings_;
-  std::map<std::string, std::string> recorded_;  // by signature
+  std::map<std::string, std::string> recorded_;  // by signature; only files that this campaign has made
   CampaignReport report_;
 };
 

@@ -34,7 +34,7 @@ struct CampaignOptions {
   std::function<int()> interruptions = [] { return 0; };
 };
 
-// `progress` is called several times a second; it may be empty. The error is a sentence about the file.
+// `progress` is called once its file is open, then several times a second; it may be empty. The error is a sentence about the file.
 [[nodiscard]] std::expected<CampaignReport, std::string> run_campaign(
     const CampaignOptions& options, const std::function<void(const CampaignReport&)>& progress);
 

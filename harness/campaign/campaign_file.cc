@@ -98,11 +98,12 @@ std::expected<CampaignContent, std::string> read_campaign(const std::string& pat
   content.report = std::move(so_far);
   content.report.simulation = content.head.simulation;
   content.whole_bytes = line.size() + 1;
+  const std::uint64_t sources = std::hash<std::string>()(content.head.sources);
   RunLineReader reader;
   for (std::uint64_t number = 2; next_line(in, line); ++number) {
     const auto record = reader.read(line);
     if (!record) return wrong(number, record.error());
-    const std::uint64_t fresh = content.report.add(*record);
+    const std::uint64_t fresh = content.report.add(*record, sources);
     if (content.head.strategy == Strategy::novelty)
       content.novelty.learn(record->seed, record->respin, fresh);
     ++content.runs;

@@ -3,6 +3,7 @@
 // the campaign goes on, and its seed runs again.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <cstdio>
 #include <expected>
@@ -28,8 +29,9 @@ struct SeedRange {
   std::uint32_t shards = 1;
 
   bool takes(std::uint64_t seed) const { return (seed - first) % shards == shard - 1; }
+  // Of all seeds there are, one less.
   std::uint64_t count() const {
-    return last - first < shard - 1 ? 0 : (last - first - (shard - 1)) / shards + 1;
+    return last - first < shard - 1 ? 0 : std::min((last - first - (shard - 1)) / shards, UINT64_MAX - 1) + 1;
   }
   bool operator==(const SeedRange&) const = default;
 };

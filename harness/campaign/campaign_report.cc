@@ -72,12 +72,13 @@ bool is_in_matrix(const CampaignReport& report, sim::FaultKind kind) {
 
 }  // namespace
 
-std::uint64_t CampaignReport::add(const RunRecord& record) {
-  const auto [known, is_new] = runs_.emplace(std::pair{record.seed, record.respin}, Run{record.chain});
+std::uint64_t CampaignReport::add(const RunRecord& record, std::uint64_t sources) {
+  const auto [known, is_new] =
+      runs_.emplace(std::pair{record.seed, record.respin}, Run{record.chain, sources});
   // Also of one that is known: the chain does not cover what is found at a run's end, or by running it twice.
   if (record.failure && !std::exchange(known->second.failed, true)) add_failure(record, *record.failure);
   if (!is_new) {
-    if (known->second.chain == record.chain) return 0;
+    if (known->second.chain == record.chain || known->second.sources != sources) return 0;
     add_failure(record, {FailureClass::determinism,
                          "determinism",
                          "merge",

@@ -28,8 +28,9 @@ struct FailureKind {
 
 class CampaignReport {
  public:
-  // Gives how many of its situations no run before it had met.
-  std::uint64_t add(const RunRecord& record);
+  // Gives how many of its situations no run before it had met. `sources`: a hash of those that it was run from; a seed
+  // must be the same run only where they are the same.
+  std::uint64_t add(const RunRecord& record, std::uint64_t sources = 0);
 
   SimulationOptions simulation;  // of every run; its seed means nothing
   std::uint64_t seeds = 0;
@@ -70,6 +71,7 @@ class CampaignReport {
 
   struct Run {
     std::uint64_t chain = 0;
+    std::uint64_t sources = 0;
     bool failed = false;
   };
   std::map<std::pair<std::uint64_t, std::uint64_t>, Run> runs_;  // by seed and respin

@@ -395,6 +395,9 @@ TEST_F(CampaignFiles, ShardsMergeIntoTheWhole) {
   merged = merge_campaigns(files);
   ASSERT_TRUE(merged.has_value()) << merged.error();
   EXPECT_EQ(count_of(*merged, FailureClass::determinism), 1u);
+  make_older("other");
+  EXPECT_EQ(count_of(merge_campaigns(files).value(), FailureClass::determinism), 0u)
+      << "other sources make other runs";
 
   CampaignOptions harsh = campaign_of(3);
   harsh.simulation.setting = Setting::harsh;
@@ -484,6 +487,27 @@ TEST_F(CampaignFiles, OnlyTracesThatAreThereAreNamed) {
     options.trace_directory = possible ? directory_.string() : file("none");
     EXPECT_EQ(run(options).failing.begin()->second.failure.trace.empty(), !possible);
   }
+}
+
+// What lies where a trace would go could be overwritten, or removed when a faster run is found.
+TEST_F(CampaignFiles, TracesTakeNothingThatWasThere) {
+  CampaignOptions options = campaign_of(1, [](const SimulationOptions& one) {
+    SimulationOptions failing = one;
+    failing.seed = 3;
+    RunReport report = break_rules(failing);
+    report.seed = one.seed;
+    report.events = 100 - one.seed;
+    return report;
+  });
+  options.jobs = 0;
+  options.trace_directory = directory_.string();
+  (void)run(options);
+  write("seed-3.trace", "notes");
+  options.seeds.last = 4;
+  EXPECT_EQ(run(options).failing.begin()->second.failure.trace, file("seed-4.trace"));
+  EXPECT_TRUE(std::filesystem::exists(file("seed-1.trace")));
+  EXPECT_FALSE(std::filesystem::exists(file("seed-2.trace")));
+  EXPECT_EQ(content("seed-3.trace"), "notes");
 }
 
 // One campaign would overwrite the trace that the report of another names.

@@ -447,6 +447,7 @@ void add_check(CLI::App& app, Run& run) {
       "                feed: as read, but it may end early\n"
       "  list-append   any f: [[\"append\", key, value], [\"r\", key, list], ...]\n"
       "  rw-register   any f: [[\"w\", key, value], [\"r\", key, value], ...]\n"
+      "Numbers with an exponent are equal only if they are written alike.\n"
       "Exit status: 0 ok; 1 illegal, or unknown because the budget was spent; 2 wrong use, or no history.\n"
       "Example: reel check --model cas-register --initial 0 history.edn\n"
       "         reel check --model list-append --isolation serializable --json history.jsonl");

@@ -13,6 +13,19 @@
 
 namespace reel::harness {
 
+namespace {
+
+// What is shorter than it takes to tell may have been cut short.
+bool holds(OutputKind kind, const std::string& path) {
+  std::string begins(256, '\0');
+  std::ifstream in(path, std::ios::binary);
+  begins.resize(static_cast<std::size_t>(in.read(begins.data(), std::ssize(begins)).gcount()));
+  if (kind == OutputKind::junit) return begins.empty() || begins.contains("<testsuite name=\"reel sim\"");
+  return begins.starts_with(sim::kTraceMagic) || std::string_view(sim::kTraceMagic).starts_with(begins);
+}
+
+}  // namespace
+
 void demand_room_for(OutputKind kind, const std::string& path) {
   if (path.empty()) return;
   const std::string what = kind == OutputKind::trace ? "trace" : "report";
@@ -23,11 +36,8 @@ void demand_room_for(OutputKind kind, const std::string& path) {
   const std::filesystem::path file(path);
   if (access((exists(status) ? file : file.parent_path() / ".").c_str(), W_OK) != 0)
     refuse(cannot + std::strerror(errno));
-  if (!is_regular_file(status)) return;
-  const std::string_view magic = kind == OutputKind::trace ? sim::kTraceMagic : "<?xml";
-  std::string begins(magic);  // what is shorter may have been cut short
-  std::ifstream(path, std::ios::binary).read(begins.data(), static_cast<std::streamsize>(begins.size()));
-  if (begins != magic) refuse(cannot + "it exists, and is no " + what + "; name another file");
+  if (is_regular_file(status) && !holds(kind, path))
+    refuse(cannot + "it exists, and is no " + what + " of Reel; name another file");
 }
 
 bool is_one_file(const std::string& path, const std::string& other) {

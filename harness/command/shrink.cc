@@ -128,6 +128,7 @@ Exit ShrinkCommand::run() const {
   if (path.empty() == which.seed.empty()) misuse("give a trace or --seed, one of them");
   if (!path.empty() && !of_the_run.empty())
     misuse("a trace has its own seed and options: leave out " + of_the_run);
+  if (!(seconds >= 0)) misuse("--seconds must be a number, and not negative");
   std::string its_failure;
   if (!path.empty()) {
     const auto trace = read_trace(path);

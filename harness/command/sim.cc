@@ -181,7 +181,7 @@ CampaignOptions SimCommand::campaign() const {
     misuse("--resume takes seeds and options from its file: leave out " +
            (of_the_run.empty() ? "--shard" : of_the_run));
   if (!seeds.empty()) parse_seeds(seeds, options.seeds.first, options.seeds.last);
-  if (minutes < 0) misuse("--minutes must not be negative");
+  if (!(minutes >= 0)) misuse("--minutes must be a number, and not negative");
   if (minutes > 0 && seeds.empty()) options.seeds.last = kNoLastSeed;
   parse_shard(shard, options.seeds);
   if (resume.empty() && options.seeds.count() == 0) misuse("--shard " + shard + " has none of so few seeds");
@@ -243,11 +243,11 @@ Exit SimCommand::run_like() const {
 Exit SimCommand::run() const {
   if (!like.empty() && !of_the_run.empty())
     misuse("--like takes seed and options from its trace: leave out " + of_the_run);
+  if (trace.empty() && (!marks.empty() || last_events != 0))
+    misuse("--mark and --last shape a recording: give --trace");
   if (!which.seed.empty() || !like.empty()) {
     if (!seeds.empty()) misuse("give --seed or --seeds, not both");
     if (!of_campaigns.empty()) misuse(of_campaigns + " is for campaigns: give --seeds, which may be one");
-    if (trace.empty() && (!marks.empty() || last_events != 0))
-      misuse("--mark and --last shape a recording: give --trace");
     if (is_one_file(trace, junit)) misuse("--trace and --junit name the same file");
     demand_room_for(OutputKind::trace, trace);
     demand_room_for(OutputKind::junit, junit);
@@ -259,11 +259,14 @@ Exit SimCommand::run() const {
   const CampaignOptions options = campaign();
   if (is_one_file(file, junit)) misuse("--junit names the campaign's file");
   demand_room_for(OutputKind::junit, junit);
-  // If this one is killed, an old report must not pass for its own.
-  if (!junit.empty()) std::ofstream(junit, std::ios::trunc).close();
   count_interruptions();
   Display display;
-  const auto report = run_campaign(options, [&display](const CampaignReport& so_far) { display(so_far); });
+  bool begun = false;
+  const auto report = run_campaign(options, [&](const CampaignReport& so_far) {
+    // If this one is killed, an old report must not pass for its own.
+    if (!std::exchange(begun, true) && !junit.empty()) std::ofstream(junit, std::ios::trunc).close();
+    display(so_far);
+  });
   show_done();
   if (!report) refuse(report.error());
   const Exit exit = tell(*report, {json, matrix, junit});
@@ -274,7 +277,8 @@ Exit SimCommand::run() const {
                                                         : "--seed with --trace records one, or says why not");
   }
   if (report->interrupted && !options.file.empty()) {
-    fmt::print(stderr, "`reel sim --resume {}` goes on\n", options.file);
+    fmt::print(stderr, "`reel sim --resume {}{}` goes on\n", options.file,
+               minutes > 0 ? fmt::format(" --minutes {}", minutes) : "");
   }
   return exit;
 }

@@ -161,6 +161,21 @@ class Campaigns(Contract):
 
     CALM = ("sim", "--setting", "calm", "--workload", "log")
 
+    def test_what_is_refused_loses_nothing(self):
+        """Somebody's XML, the report of a finished campaign, or a trace on a full disk could be gone."""
+        mine, report, trace = (self.directory / name for name in ("pom.xml", "report.xml", "run.trace"))
+        mine.write_text('<?xml version="1.0"?><project/>')
+        campaign = (*self.CALM, "--minutes", 0.001, "--file", self.directory / "campaign", "--junit", report)
+        self.succeeds(*campaign)
+        self.succeeds(*self.CALM, "--seed", 1, "--trace", trace)
+        before = digest_of(self.directory)
+        self.refused(FINDING, "name another file", *self.CALM, "--junit", mine)
+        self.refused(FINDING, "exists", *campaign)
+        self.refused(FINDING, "give --minutes", "sim", "--resume", self.directory / "campaign", "--junit", report)
+        self.refused(FINDING, "File too large", "sim", "--like", trace, "--trace", trace,
+                     prefix=("sh", "-c", 'trap "" XFSZ; ulimit -f 1; exec "$@"', "sh"))
+        self.assertEqual(digest_of(self.directory), before)
+
     def test_a_part_is_not_the_whole(self):
         """A machine that died with its shard would pass."""
         part, report = self.directory / "part", self.directory / "report.xml"
@@ -386,6 +401,25 @@ class Directories(Contract):
         cluster.kill(next(node for node in cluster.nodes if node != lost))
         cluster.append([b"after"])  # the others are no majority without it
         self.assertEqual(cluster.read(lost), [*lines, b"after"])
+
+    def test_an_old_copy_stays_refused(self):
+        """Started again and again, it would count its lives up to those of its original, and be believed."""
+        cluster = self.cluster(nodes=3)
+        copy = self.directory / "copy"
+        cluster.kill(3)
+        shutil.copytree(cluster.data_of(3), copy)
+        for life in (1, 2):
+            cluster.start(3)
+            cluster.append([b"news"])
+            cluster.wait_until("the others to hear of it", lambda status: status.get(3, {}).get("high_water") == life)
+            cluster.kill(3)
+        config = cluster.configure(3, data=copy)
+        found_out = run_reel(REEL, "node", "--config", config)
+        self.assertIn(b"has heard of a later life", found_out.stderr)
+        self.refused(FINDING, ["FORGOTTEN", "reel node readmit"], "node", "--config", config)
+        self.succeeds("node", "readmit", "--config", config)
+        cluster.start(3, data=copy)
+        cluster.wait_until("the node to count again", lambda status: status.get(3, {}).get("ready") and status[3]["disk"] == "ok")
 
     def test_second_process_on_one_directory(self):
         """Two processes that write one journal would destroy it."""
@@ -1335,6 +1369,12 @@ class Histories(Contract):
             self.assertEqual((shown["verdict"], shown["witness"], shown["first_bad"]), ("ok", [0, 1, 2], None))
             self.assertIn("ok: linearizable", self.check(0, "--model", "register", path))
         self.assertIn("ok: linearizable", self.check(0, "--model", "register", "-", input=path.read_bytes()))
+
+    def test_a_read_without_a_value(self):
+        """It could be taken for one that found nothing, whatever nil is said to mean."""
+        path = self.formats([(0, kind, "txn", [access]) for access in (["w", 1, 1], ["r", 1]) for kind in ("invoke", "ok")])[0]
+        self.check(0, "--model", "rw-register", "--nil", "any", path)
+        self.check(FINDING, "--model", "rw-register", "--nil", "absent", path)
 
     def test_the_words_of_a_history(self):
         """What the same words mean depends on where they come from; which meaning was used must be said."""

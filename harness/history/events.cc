@@ -44,13 +44,17 @@ std::optional<std::pair<std::string_view, std::string_view>> divide_log_line(std
     // Two of the three make an event; what is wrong with the third is told.
     if (is_digits(process) ? has_type || has_f : has_type && has_f) return {{process, behind}};
   }
-  // Spaces are everywhere: here it takes a number, a type and a keyword.
+  // Spaces are everywhere: here it takes a number, a type and a keyword. Where the number comes first, any keyword is meant as a type.
   for (std::size_t at = line.find(" :"); at != kNowhere; at = line.find(" :", at + 1)) {
     const std::size_t type_end = line.find(' ', at + 1);
-    if (type_end == kNowhere || !type_of(line.substr(at + 2, type_end - at - 2))) continue;
+    if (type_end == kNowhere) break;
     const std::size_t f = line.find_first_not_of(' ', type_end);
     const std::string_view process = last_word(line.substr(0, at));
-    if (f != kNowhere && line[f] == ':' && is_digits(process)) return {{process, line.substr(at + 1)}};
+    if (f == kNowhere || line[f] != ':' || !is_digits(process)) continue;
+    const std::string_view before(line.data(), process.data());
+    if (before.empty() || before.ends_with("jepsen.util - ") ||
+        type_of(line.substr(at + 2, type_end - at - 2)))
+      return {{process, line.substr(at + 1)}};
   }
   return std::nullopt;
 }

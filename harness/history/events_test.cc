@@ -128,6 +128,13 @@ TEST(Events, JepsenLogAsATerminalShowsIt) {
                                       "4 1 fail cas [1 2]"}));
 }
 
+TEST(Events, AMisspeltTypeIsNotSkipped) {
+  // Its operation would seem never to have returned, and a stale read after it would be legal.
+  EXPECT_NE(read("0 :okk :write 1", HistoryFormat::jepsen_log).problem, "");
+  EXPECT_NE(read("INFO  jepsen.util - 0   :okk   :write 1", HistoryFormat::jepsen_log).problem, "");
+  EXPECT_EQ(read("{:count 3 :model :register}", HistoryFormat::jepsen_log).skipped, 1u);
+}
+
 TEST(Events, WhatIsNoClientIsSkipped) {
   // The nemesis has no history of its own.
   EXPECT_EQ(read("{:process :nemesis, :type :info, :f :start}", HistoryFormat::edn).skipped, 1u);
@@ -210,6 +217,7 @@ TEST(Forms, EdnValues) {
   EXPECT_EQ(edn("#object[java.net.Foo 0x1b2c3d \"x\"]"), "[java.net.Foo 0x1b2c3d \"x\"]");
   EXPECT_EQ(edn("[##Inf #'a/b #\"a\\d\\\"\" #:a{:b 1}]"), "[##Inf #'a/b #\"a\\d\\\"\" {:b 1}]");
   EXPECT_EQ(edn("#\"a\\"), "problem: a '\"' is missing at the end of a string");
+  EXPECT_EQ(edn("[1.50 10.00]"), "[1.5 10.0]");
   EXPECT_EQ(edn("1x"), "problem: '1x' is no number");
   EXPECT_EQ(edn("\"a"), "problem: a '\"' is missing at the end of a string");
   EXPECT_EQ(edn("\"\\q\""), "problem: a string has an escape that is none");
@@ -230,6 +238,7 @@ TEST(Forms, JsonValues) {
   EXPECT_EQ(json("{1: 2}"), "problem: a key of an object must be a string");
   EXPECT_EQ(json("{\"a\" 2}"), "problem: a ':' is missing behind a key");
   EXPECT_EQ(json("nil"), "problem: 'nil' is no value");
+  EXPECT_EQ(json("[1.50, 10.00, -0.0, 100, 1.0e10]"), "[1.5 10 0 100 1.0e10]");
   EXPECT_EQ(json("1."), "problem: '1.' is no number");
   EXPECT_EQ(json("+1"), "problem: '+1' is no number");
 }

@@ -400,6 +400,11 @@ bool FormReader::read_number(std::string_view word, Form& form) {
   std::string_view digits = word;
   if (digits[0] == '+') digits.remove_prefix(1);
   if (digits.ends_with('N') && notation_ == Notation::edn) digits.remove_suffix(1);
+  // 1.50 is 1.5. In JSON 1.0 is 1, too; in EDN it is not.
+  if (digits.contains('.') && digits.find_first_of("eE") == std::string_view::npos) {
+    while (digits.ends_with('0') && !digits.ends_with(".0")) digits.remove_suffix(1);
+    if (digits.ends_with(".0") && notation_ == Notation::json) digits.remove_suffix(2);
+  }
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), form.integer);
   const bool whole = error == std::errc() && end == digits.data() + digits.size();
   form.kind = whole ? Form::Kind::integer : Form::Kind::number;

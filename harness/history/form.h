@@ -25,7 +25,7 @@ struct Form {
     nil,
     boolean,  // integer: 0 or 1
     integer,
-    number,   // beyond 64 bits, or with a fraction: text, as it is written
+    number,   // beyond 64 bits, or with a fraction: text, as it is written but for zeros at its end
     string,   // text: the content, escapes resolved
     keyword,  // text: without the colon
     symbol,   // text

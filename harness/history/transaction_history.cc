@@ -81,7 +81,7 @@ TransactionHistory::Problem TransactionHistory::take_access(const Form& part, co
   if (f == "r") {
     access.verb = Access::Verb::read;
     access.known = committed;
-    return committed && parts.size() == 3 ? take_read(parts[2], forms, access) : std::nullopt;
+    return committed ? take_read(parts.size() == 3 ? parts[2] : Form(), forms, access) : std::nullopt;
   }
   if (f != (lists ? "append" : "w") || parts.size() != 3) return wrong();
   if (parts[2].kind == Form::Kind::nil) return "nil is what nobody wrote, so it cannot be written";

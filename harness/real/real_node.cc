@@ -11,12 +11,25 @@
 #include <thread>
 
 #include "harness/disk/provision.h"
+#include "harness/process/durable_file.h"
 #include "harness/process/random_bits.h"
 #include "io/wire/codec.h"
 #include "node/peer_lives.h"
 
 namespace reel::harness {
 namespace {
+
+// Holds why the node stopped. Each start raises its life's number: without this, a copy that a supervisor starts again and again
+// would catch up with its original, and be believed.
+constexpr const char* kForgotten = "FORGOTTEN";
+
+node::Stop made_lasting(node::Stop stop, const std::string& directory) {
+  if (stop.code != node::StopCode::forgotten) return stop;
+  const std::string line = stop.why + "\n";
+  if (const auto kept = write_durably(directory, kForgotten, {std::as_bytes(std::span(line))}, 0640); !kept)
+    stop.why += "; do not start it again before, for nothing will keep it from that: " + kept.error();
+  return stop;
+}
 
 real::DiskOptions disk_options(const NodeConfig& config) {
   real::DiskOptions options;
@@ -183,6 +196,9 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
                            " holds no node's data: correct 'dir', or make a data directory "
                            "elsewhere with `reel node init`");
   }
+  if (const std::string verdict = config.dir + "/" + kForgotten; std::filesystem::exists(verdict, error))
+    return std::unexpected("this node has forgotten what it promised (see " + verdict +
+                           "): " + journal::kMakeAnew);
   auto world = RealWorld::open(loop, config);
   if (!world) return std::unexpected(world.error());
   auto node = std::make_unique<RealNode>();
@@ -200,8 +216,12 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
     world_of_node->go_online(stamp);
     if (online) online();
   };
+  auto halted = [directory = config.dir, tell = std::move(events.halted)](const node::Stop& stop) {
+    const node::Stop lasting = made_lasting(stop, directory);
+    if (tell) tell(lasting);
+  };
   node->driver_ = std::make_unique<node::Driver>(options, node->world_->ports(), node->world_->recorder(),
-                                                 std::move(events.halted));
+                                                 std::move(halted));
   node->world_->attach(*node->driver_);
   node->driver_->on_start();
   node->loop_ = &loop;

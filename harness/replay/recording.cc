@@ -6,6 +6,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "harness/process/durable_file.h"
 #include "harness/replay/refinement.h"
 
 namespace reel::harness {
@@ -53,15 +54,17 @@ std::expected<RunReport, std::string> record_run(const SimulationOptions& option
 
 std::expected<void, std::string> write_trace(const sim::Trace& trace, const std::string& path) {
   const std::vector<std::byte> bytes = sim::encode_trace(trace);
-  std::ofstream file(path, std::ios::binary | std::ios::trunc);
-  file.write(reinterpret_cast<const char*>(bytes.data()), static_cast<std::streamsize>(bytes.size()));
-  const bool begun = file.is_open();
-  file.close();
-  if (!file) {
-    std::error_code ignored;
-    if (begun && std::filesystem::is_regular_file(path, ignored)) std::filesystem::remove(path, ignored);
-    return std::unexpected("cannot write the trace '" + path + "': choose a directory that can be written");
+  std::error_code ignored;
+  if (std::filesystem::is_other(path, ignored)) {  // a device or a pipe is not to be replaced
+    std::ofstream out(path, std::ios::binary);
+    if (out.write(reinterpret_cast<const char*>(bytes.data()), static_cast<std::streamsize>(bytes.size()))
+            .flush())
+      return {};
+    return std::unexpected("cannot write the trace '" + path + "': " + std::strerror(errno));
   }
+  const std::filesystem::path file = weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
+  const auto written = write_durably(file.parent_path(), file.filename(), {bytes}, 0666);
+  if (!written) return std::unexpected("cannot write the trace: " + written.error());
   return {};
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <sstream>
 
 namespace reel::harness {
 namespace {
@@ -27,9 +28,10 @@ bool read_line(int in, std::string& line) {
 
 std::expected<StepCommand, std::string> step_command_of(const std::string& line, std::uint64_t here) {
   using Verb = StepCommand::Verb;
-  const std::size_t space = std::min(line.find(' '), line.size());
-  const std::string verb = line.substr(0, space);
-  const std::string argument = space < line.size() ? line.substr(space + 1) : "";
+  std::string verb;
+  std::string argument;
+  std::istringstream words(line.substr(0, line.find_last_not_of(" \t\r") + 1));
+  std::getline(words >> verb >> std::ws, argument);
   if (verb == "q" || verb == "quit") return StepCommand{Verb::quit};
   if (verb == "i" || verb == "inspect") return StepCommand{Verb::inspect, {}, argument};
   const auto moment = parse_moment(argument);
