@@ -275,23 +275,29 @@ class SubmitHost final : public io::Host {
     }
   }
 
-  // False: its time is up, and what became of it must be asked.
+  // False: what became of it must be asked.
   bool end(std::size_t line, const Asked& asked) {
     Work& work = works_[line];
     const client::Answer& answer = *asked.question.answer();
     if (!answer) {
       const CallError& error = answer.error();
       if (error.code == ErrorCode::deadline_exceeded && !asked.resolves) return false;
+      work.why = std::string(reel::name_of(error.code)) + ": " + error.text;
+      // Limits are each node's own: another may have taken an earlier copy.
+      if (error.code == ErrorCode::too_large && asked.question.repeated() && !asked.resolves) return false;
       const bool open = error.code == ErrorCode::deadline_exceeded || error.code == ErrorCode::expired;
       work.kind = open || asked.resolves ? Work::Kind::unknown : Work::Kind::failed;
       work.forgotten = error.code == ErrorCode::expired;
-      work.why = std::string(reel::name_of(error.code)) + ": " + error.text;
       return true;
     }
     prospects_.at(work.partition).leader = asked.question.target();
     if (const auto* resolved = std::get_if<ResolveResult>(&*answer)) {
-      work.kind = resolved->committed ? Work::Kind::committed : Work::Kind::burned;
-      if (resolved->committed) work.committed = *resolved->committed;
+      work.kind = work.why.empty() ? Work::Kind::burned : Work::Kind::failed;
+      if (resolved->committed) {
+        work.kind = Work::Kind::committed;
+        work.committed = *resolved->committed;
+        work.why.clear();
+      }
       return true;
     }
     const auto& result = std::get<AppendResult>(*answer);

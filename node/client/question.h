@@ -49,6 +49,8 @@ class Question {
 
   // Set at the end. An error is the last one that a node gave, or says that none answered.
   const std::optional<Answer>& answer() const { return answer_; }
+  // An earlier call may have had its effect, whatever the answer to the last one.
+  bool repeated() const { return failures_ > 0; }
   NodeId target() const { return options_.nodes[target_]; }
 
  private:
