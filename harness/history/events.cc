@@ -52,9 +52,9 @@ std::optional<std::pair<std::string_view, std::string_view>> divide_log_line(std
     const std::string_view process = last_word(line.substr(0, at));
     if (f == kNowhere || line[f] != ':' || !is_digits(process)) continue;
     const std::string_view before(line.data(), process.data());
-    if (before.empty() || before.ends_with("jepsen.util - ") ||
-        type_of(line.substr(at + 2, type_end - at - 2)))
-      return {{process, line.substr(at + 1)}};
+    const bool is_first =
+        before.find_first_not_of(' ') == kNowhere || (before.contains("jepsen.") && before.ends_with(" - "));
+    if (is_first || type_of(line.substr(at + 2, type_end - at - 2))) return {{process, line.substr(at + 1)}};
   }
   return std::nullopt;
 }

@@ -132,6 +132,8 @@ TEST(Events, AMisspeltTypeIsNotSkipped) {
   // Its operation would seem never to have returned, and a stale read after it would be legal.
   EXPECT_NE(read("0 :okk :write 1", HistoryFormat::jepsen_log).problem, "");
   EXPECT_NE(read("INFO  jepsen.util - 0   :okk   :write 1", HistoryFormat::jepsen_log).problem, "");
+  EXPECT_NE(read("  0 :okk :write 1", HistoryFormat::jepsen_log).problem, "");
+  EXPECT_NE(read("INFO jepsen.print - 0 :okk :write 1", HistoryFormat::jepsen_log).problem, "");
   EXPECT_EQ(read("{:count 3 :model :register}", HistoryFormat::jepsen_log).skipped, 1u);
 }
 
