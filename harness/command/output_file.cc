@@ -36,8 +36,11 @@ void demand_room_for(OutputKind kind, const std::string& path) {
   const std::filesystem::path file(path);
   if (access((exists(status) ? file : file.parent_path() / ".").c_str(), W_OK) != 0)
     refuse(cannot + std::strerror(errno));
-  if (is_regular_file(status) && !holds(kind, path))
-    refuse(cannot + "it exists, and is no " + what + " of Reel; name another file");
+  if (!is_regular_file(status)) return;
+  // A trace is made beside the one that it replaces.
+  if (kind == OutputKind::trace && access(canonical(file, ignored).parent_path().c_str(), W_OK) != 0)
+    refuse(cannot + std::strerror(errno));
+  if (!holds(kind, path)) refuse(cannot + "it exists, and is no " + what + " of Reel; name another file");
 }
 
 bool is_one_file(const std::string& path, const std::string& other) {

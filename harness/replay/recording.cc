@@ -62,8 +62,7 @@ std::expected<void, std::string> write_trace(const sim::Trace& trace, const std:
       return {};
     return std::unexpected("cannot write the trace '" + path + "': " + std::strerror(errno));
   }
-  const std::filesystem::path file = weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
-  const auto written = write_durably(file.parent_path(), file.filename(), {bytes}, 0666);
+  const auto written = replace_durably(path, bytes);
   if (!written) return std::unexpected("cannot write the trace: " + written.error());
   return {};
 }
