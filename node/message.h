@@ -94,7 +94,7 @@ struct SnapshotOffer {
 };
 
 // To a node that speaks as if it had never been what the sender knows of it: a life later than its own was heard of, or in
-// `life` it acknowledged `entry` to the sender, in the sender's term, which is committed, and now it refuses it or a later one. If
+// `life` it acknowledged the committed `entry` to the sender, in the sender's term, and now it refuses it or a later one. If
 // it lacks it, its disk is an old copy or has lost what it had confirmed, and it must not go on.
 // {0, 0}: it is about the life alone.
 // Whoever connects sends one, too: the latest life that it has heard of, {0} if none, which mostly is no news to the receiver.

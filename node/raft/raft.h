@@ -489,8 +489,8 @@ class Core {
   std::vector<std::pair<NodeId, bool>> votes_;  // candidates: answers of this campaign, in order of node id
   std::vector<Said> said_;  // candidates, and leaders while they resolve: in order of index, then node
   std::vector<Recalled> recalled_;  // forgetful: the others' terms, in order of node
-  std::optional<Term>
-      barrier_;  // forgetful: no promise of its own is of a term above it; until a readmission is durable
+  // Forgetful, and until its readmission is durable: no promise of its own is of a term above it.
+  std::optional<Term> barrier_;
   bool resolving_ = false;
   bool resolving_checked_ = false;  // the quorum timer fired once since
   std::vector<std::pair<NodeId, Progress>> progress_;
