@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "harness/command/command.h"
+#include "harness/disk/forgotten.h"
 #include "harness/disk/journal_files.h"
 #include "harness/disk/rehearsal.h"
 #include "harness/disk/sealed_files.h"
@@ -17,6 +18,8 @@ namespace {
 
 using nlohmann::ordered_json;
 using segments::FileKind;
+
+constexpr const char* kDoesNotStart = "the node does not start";
 
 struct VerifyFlags {
   std::string directory;
@@ -57,7 +60,7 @@ Finding told(const SealedFinding& finding) {
 }
 
 std::string loss_of(const JournalFinding& finding) {
-  if (finding.refusal) return "the node does not start";
+  if (finding.refusal) return kDoesNotStart;
   if (finding.entry == Index()) return "nothing is lost";
   if (finding.last != finding.entry) {
     return "entries from " + std::to_string(finding.entry.value) + " to " +
@@ -154,6 +157,8 @@ Exit verify(const VerifyFlags& flags) {
   const auto sealed = read_sealed_files(flags.directory, true);
   if (!sealed) refuse(sealed.error());
   std::vector<Finding> findings;
+  if (const auto refusal = refusal_as_forgotten(flags.directory))
+    findings.push_back({"", "", *refusal, GroupId(), Index(), Index(), kDoesNotStart, ""});
   for (const JournalFinding& finding : journal->findings) findings.push_back(told(finding));
   for (const SealedFinding& finding : sealed->findings) findings.push_back(told(finding));
   for (const SealedFinding& finding : missing_files(flags.directory, *sealed))

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "harness/disk/forgotten.h"
 #include "harness/disk/shadow_disk.h"
 #include "harness/unused_ports.h"
 #include "io/wire/codec.h"
@@ -60,6 +61,7 @@ Rehearsal rehearse_start(const std::string& directory) {
   }
   rehearsal.stamp = driver.stamp();
   if (rehearsal.refusal.empty()) rehearsal.status = driver.node().status();
+  rehearsal.refusal = refusal_as_forgotten(directory).value_or(rehearsal.refusal);
   return rehearsal;
 }
 

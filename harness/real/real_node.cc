@@ -10,8 +10,8 @@
 #include <filesystem>
 #include <thread>
 
+#include "harness/disk/forgotten.h"
 #include "harness/disk/provision.h"
-#include "harness/process/durable_file.h"
 #include "harness/process/random_bits.h"
 #include "io/wire/codec.h"
 #include "node/peer_lives.h"
@@ -19,14 +19,9 @@
 namespace reel::harness {
 namespace {
 
-// Holds why the node stopped. Each start raises its life's number: without this, a copy that a supervisor starts again and again
-// would catch up with its original, and be believed.
-constexpr const char* kForgotten = "FORGOTTEN";
-
 node::Stop made_lasting(node::Stop stop, const std::string& directory) {
   if (stop.code != node::StopCode::forgotten) return stop;
-  const std::string line = stop.why + "\n";
-  if (const auto kept = write_durably(directory, kForgotten, {std::as_bytes(std::span(line))}, 0640); !kept)
+  if (const auto kept = mark_forgotten(directory, stop.why); !kept)
     stop.why += "; do not start it again before, for nothing will keep it from that: " + kept.error();
   return stop;
 }
@@ -196,9 +191,7 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
                            " holds no node's data: correct 'dir', or make a data directory "
                            "elsewhere with `reel node init`");
   }
-  if (const std::string verdict = config.dir + "/" + kForgotten; std::filesystem::exists(verdict, error))
-    return std::unexpected("this node has forgotten what it promised (see " + verdict +
-                           "): " + journal::kMakeAnew);
+  if (auto refusal = refusal_as_forgotten(config.dir)) return std::unexpected(*std::move(refusal));
   auto world = RealWorld::open(loop, config);
   if (!world) return std::unexpected(world.error());
   auto node = std::make_unique<RealNode>();
