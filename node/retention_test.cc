@@ -138,11 +138,15 @@ class RetentionTest : public testing::Test {
 
 TEST_F(RetentionTest, WhatACrashLeavesOfDroppedSegmentsIsNoDamage) {
   // Removals become durable in any order: the hole behind a segment that is back could be taken for lost history.
-  append(60);
+  const auto kept = [&] { return alone.node().archive()->files(group, segments::FileKind::segment).size(); };
+  for (std::size_t count = 1; count <= 4; ++count) {
+    append(20);
+    ASSERT_TRUE(alone.until([&] { return kept() >= count; })) << alone.halted;
+  }
   const std::string first = text_of(alone.node().archive()->segment(group, 0)->name());
   const journal::TestDisk::File before = alone.disk.image().at(first);
   limit({1, {}});
-  ASSERT_TRUE(alone.until([&] { return status().first_kept > TxnId(20) && alone.disk.pending() == 0; }));
+  ASSERT_TRUE(alone.until([&] { return kept() <= 2 && alone.disk.pending() == 0; }));
   journal::TestDisk::Image image = alone.disk.image();
   image[first] = before;
   NodeOptions slow = small();
