@@ -583,6 +583,22 @@ class Clients(Contract):
         self.refused(FINDING, ["TooLarge", "above the limit"], "append", *cluster.connect(), input=b"y" * 1025)
         self.assertEqual(cluster.read(), [b"x" * 1024])
 
+    def test_a_limit_that_falls_while_lines_are_submitted(self):
+        """A line that has committed without an answer is too large when it is repeated, and could be said to have failed."""
+        cluster = self.cluster(nodes=1)
+        lines, told = self.directory / "lines", self.directory / "told"
+        lines.write_text((json.dumps({"partition": 0, "data": "x" * 2000}) + "\n") * 8000)
+        with told.open("wb") as out, child([REEL, "submit", lines, "--json", *cluster.connect()], stdout=out,
+                                           stderr=subprocess.DEVNULL) as submit:
+            while told.stat().st_size < 50_000 and submit.poll() is None:
+                time.sleep(0.002)
+            cluster.kill(1)
+            cluster.settings = "limits = { transaction_kib = 1 }\n"
+            cluster.start(1)
+        outcomes = [json.loads(line)["outcome"] for line in told.read_text().splitlines()[:-1]]
+        committed = len(cluster.read())
+        self.assertEqual((outcomes.count("committed"), outcomes.count("failed")), (committed, 8000 - committed))
+
     def test_input_of_every_shape(self):
         """Empty lines, a missing last newline, carriage returns and zeros are data, not decoration."""
         cluster = self.cluster(nodes=1)
