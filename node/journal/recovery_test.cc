@@ -473,6 +473,38 @@ TEST(Recovery, AFirstFileWithoutABatchIsGivenBack) {
   EXPECT_EQ(Life(left.image(), small_options(), 2).logs, life.logs);
 }
 
+// A life that is killed in its recovery, as soon as it has made or written something `changes` times.
+void kill_recovery(TestDisk& disk, const Options& options, std::uint64_t life, int changes) {
+  node::DiskQueue queue;
+  Recovery recovery(options, test_stamp(life), {}, {});
+  recovery.start(queue);
+  for (disk.take(queue); disk.pending() > 0 && changes > 0; disk.take(queue)) {
+    const io::DiskResult result = disk.finish(0);
+    if (result.verb == io::DiskVerb::create || result.verb == io::DiskVerb::write) --changes;
+    recovery.on_disk(result, queue);
+  }
+  disk.kill();
+}
+
+// Could killed lives fill a file that only a cache knows of, and make the next, so that a power loss leaves a gap?
+TEST(Recovery, NothingIsBuiltOnAFileThatAKilledLifeWasMaking) {
+  Options options = small_options();
+  options.identity_sectors = 2;
+  for (int changes = 1; changes <= 4; ++changes) {
+    const Life first(formatted(options), options, 1);
+    TestDisk disk(Life(first.disk.image(), options, 2).disk.image());  // two openings: the file is full
+    for (std::uint64_t life = 3; life <= 7; ++life) {
+      kill_recovery(disk, options, life, life == 3 ? changes : 1);
+      for (std::size_t lost = 0; lost < disk.units().size(); ++lost) {
+        std::vector fates(disk.units().size(), TestDisk::Fate::kept);
+        fates[lost] = TestDisk::Fate::lost;
+        const Life next(disk.crash(fates), options, life + 1);
+        EXPECT_FALSE(next.error) << next.error->text;
+      }
+    }
+  }
+}
+
 // Could a node that crashes at every boot wear out its identity zone, and then not start any more?
 TEST(Recovery, ACrashLoopRollsToANewFile) {
   Life life = four_batches();
