@@ -321,7 +321,12 @@ Exit ReplayCommand::run() const {
   if (travels()) return travel();
   Exit worst = Exit::ok;
   for (const std::string& path : paths) {
-    if (run_one(path) != Exit::ok) worst = Exit::finding;
+    try {
+      worst = std::max(worst, run_one(path));
+    } catch (const CommandError& error) {  // of this file: the others are played all the same
+      fmt::print(stderr, "reel: {}\n", error.text);
+      worst = std::max(worst, error.code);
+    }
   }
   return worst;
 }
