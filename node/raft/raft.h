@@ -372,6 +372,8 @@ class Core {
   void note_answers(NodeId from, const PeerMessage& message, const VoteReply& reply);
   void ask_again(Output& out);
   bool is_ruled_out(const Fault& fault) const;
+  bool withholds_its_log() const;
+  void prepare_to_make_room();
   void resolve(Output& out);
   void begin_term(std::optional<Index> cut, Output& out);
 

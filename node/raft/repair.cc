@@ -136,6 +136,19 @@ void Core::resolve(Output& out) {
   if (lowest.index > commit_ && is_ruled_out(lowest)) begin_term(lowest.index, out);
 }
 
+// Rule: nothing is sent that may still be cut. Once that is over it does not begin again: new damage there ends the leadership.
+bool Core::withholds_its_log() const {
+  return resolving_ && (!resolving_checked_ || (!faults_.empty() && faults_.back().index > commit_));
+}
+
+// Nobody else can win while this log is the longest, so they are given its end first, from the next heartbeat on.
+void Core::prepare_to_make_room() {
+  REEL_ASSERT(role_ == Role::leader && resolving_);
+  resolving_checked_ = true;
+  if (withholds_its_log()) return;
+  for (auto& [node, peer] : progress_) probe(peer, last_index() + 1);
+}
+
 // What one can bring as a body no more, it has in a snapshot.
 void Core::receive(NodeId from, const PeerMessage&, const FetchRequest& request, Output& out) {
   const bool covers = std::any_of(request.wanted.begin(), request.wanted.end(),

@@ -450,5 +450,34 @@ TEST(Repair, ALoneNodeDecidesForItself) {
   EXPECT_SOUND(network);
 }
 
+TEST(Repair, WhoCannotLeadGivesTheEndOfItsLogToWhoCan) {
+  // The longest log wins each election. If nobody brings a committed entry of it, it could keep all others from leading for ever.
+  TestNetwork network(3);
+  commit_some(network, 2);
+  network.crash(kC);
+  network.cut_both(kA, kB);
+  const EntryId end = network.propose(kA);
+  network.settle();
+  const Index commit = network.core(kA).commit();
+  network.crash(kA);
+  ASSERT_TRUE(network.rot(kA, Index(2)));
+  network.node(kA).disk.commit = commit;
+  network.heal();
+  network.lose = is_fetch;
+  network.restart(kA);
+  ASSERT_TRUE(elect_damaged(network, kA));
+  for (int timeouts = 0; timeouts < 2; ++timeouts) {
+    network.heartbeat(kA);
+    ASSERT_TRUE(network.core(kA).resolving());
+    network.fire(kA, Timer::quorum);
+  }
+  EXPECT_EQ(network.core(kB).last_id(), end);
+  network.lose_contact();
+  ASSERT_TRUE(network.elect(kB));
+  network.heartbeat(kB);
+  EXPECT_GT(network.core(kB).commit(), end.index);
+  EXPECT_SOUND(network);
+}
+
 }  // namespace
 }  // namespace reel::raft::repair_test

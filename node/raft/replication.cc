@@ -152,7 +152,7 @@ void Core::receive(NodeId from, const PeerMessage& message, const AppendReply& r
   }
   const Index about = reply.accepted ? reply.match : reply.rejected;
   // What is being resolved was sent to nobody, and may be cut.
-  const bool unsent = reply.accepted && resolving_ && is_damaged_up_to(about);
+  const bool unsent = reply.accepted && withholds_its_log() && is_damaged_up_to(about);
   if (reply.round > round_ || about > last_index() || (!reply.accepted && about == Index()) || unsent) {
     ++counters_.impossible;
     return;
@@ -208,7 +208,7 @@ void Core::replicate(Output& out) {
 
 // Sends what the window allows.
 void Core::replicate_to(NodeId node, Progress& peer, Output& out) {
-  if (resolving_) return;
+  if (withholds_its_log()) return;
   const std::uint32_t messages_max =
       REEL_BUGGIFY(options_.rare, "raft.tiny_window", term().value, peer.next.value)
           ? 1
