@@ -483,6 +483,9 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
     return;
   }
   if (!catch_up_) return;
+  const auto kind = reply.snapshot ? segments::FileKind::snapshot : segments::FileKind::segment;
+  if (context.archive.removes_from({id_, kind, reply.index}))
+    return note(NoteMark{"group.waits_for_a_name"}, context);  // it asks again
   const bool skips = may_rescue() && catch_up_->skips(reply, low_water(context));
   if (skips && (!setbacks_.any() || (can_begin_segment(context) && next_to_rescue() == reply.index))) {
     setbacks_.skipped = true;  // the log comes first

@@ -142,6 +142,11 @@ bool Archive::replacing(GroupId group) const {
   });
 }
 
+bool Archive::removes_from(const FileName& first) const {
+  const auto next = leaving_.lower_bound(first);
+  return next != leaving_.end() && next->first.group == first.group && next->first.kind == first.kind;
+}
+
 void Archive::remove(const FileName& name, std::optional<Seal> successor, node::DiskQueue& out) {
   Leaving leaving;
   if (broken_.erase(name) != 0) {

@@ -101,6 +101,8 @@ class Archive {
   // crash leaves one of them. Whoever reads the group waits meanwhile.
   void replace(const Seal& successor, node::DiskQueue& out);
   [[nodiscard]] bool replacing(GroupId group) const;
+  // This file, or a later one of its group and kind, is on its way out. Until that has ended, nobody may make one of its name.
+  [[nodiscard]] bool removes_from(const FileName& first) const;
   // A snapshot of this entry or a later one that a life before had begun to bring (FileWriter::start_draft): it belongs to the caller
   // now, who goes on with it or leaves it to the next boot.
   [[nodiscard]] std::optional<Seal> take_draft(GroupId group, Index wanted);
