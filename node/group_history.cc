@@ -303,7 +303,12 @@ bool Group::on_archive(const io::DiskResult& result, Context& context) {
   if (!catch_up_ || !catch_up_->on_disk(result, context.out.disk)) return false;
   if (!resumed && catch_up_->resumed()) note(NoteMark{"group.snapshot_resumed"}, context);
   keep_sealed(catch_up_->take_sealed(), context);
-  if (const auto name = catch_up_->take_leftover()) context.archive.add_leftover(*name);
+  const std::optional<segments::FileName> leftover = catch_up_->take_leftover();
+  if (!leftover) return true;
+  context.archive.add_leftover(*leftover);
+  // It stays until there is a state again, and each further try would fetch a whole one in vain.
+  if (!compactor_ && leftover->kind == segments::FileKind::segment)
+    setbacks_.failures = std::max(setbacks_.failures, kCatchUpsWithHistory - 1);
   return true;
 }
 
