@@ -43,8 +43,10 @@ bool Group::load_state(Context& context) {
         replay_next_ = core_.first_index();
         return true;
       }
+      const bool may_pass = context.archive.is_unreadable(id_, segments::FileKind::snapshot);
       fail("no snapshot of partition " + std::to_string(id_.value - 1) +
-           " can be read, and there is no other node that has its state: restore this one from a backup");
+           " can be read, and there is no other node that has its state: " +
+           (may_pass ? journal::kDeviceFirst : "") + "restore this one from a backup");
       return false;
     }
     if (outcome == StateReader::Outcome::refused) {

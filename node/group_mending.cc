@@ -136,11 +136,8 @@ void Group::give_up_damaged_snapshots(Context& context) {
   });
   if (saves_anew_) return;
   // One that the disk has not let go of comes back as unreadable. Only then a pause: other damage has to wait for its end, too.
-  const bool refused = std::ranges::any_of(context.archive.damages(id_), [](const segments::Damage& damage) {
-    return damage.file.kind == segments::FileKind::snapshot &&
-           damage.problem == segments::Problem::unreadable;
-  });
-  if (refused) mend_at_ = context.now.monotonic + options_.election_timeout;
+  if (context.archive.is_unreadable(id_, segments::FileKind::snapshot))
+    mend_at_ = context.now.monotonic + options_.election_timeout;
   for (const segments::FileName& name : damaged) {
     note(NoteMark{"group.damaged_snapshot_goes"}, context);
     context.archive.remove(name, context.out.disk);

@@ -213,8 +213,10 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
     } else if (const auto before = archive_->entry_before(group.group, group.first)) {
       state.base = *before;  // the state itself comes from another node
     } else {
+      const bool may_pass = archive_->is_unreadable(group.group, segments::FileKind::snapshot);
       return halt({StopCode::damaged, "no snapshot that partition " + std::to_string(group.group.value - 1) +
-                                          " could begin with is whole: " + journal::kMakeAnew},
+                                          " could begin with is whole: " +
+                                          (may_pass ? journal::kDeviceFirst : "") + journal::kMakeAnew},
                   out);
     }
     // The snapshot took this log's place, and a crash came before the journal said so. The entry before it may be gone already.

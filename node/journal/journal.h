@@ -152,6 +152,9 @@ struct GroupMarks {
 
 // What to do about a directory that no node can go on with.
 inline constexpr const char* kMakeAnew = "make this node's directory anew with `reel node readmit`";
+// Before advice that gives a directory up, where errors of the device are all that is known against it.
+inline constexpr const char* kDeviceFirst =
+    "check the device and start the node again; if that does not help, ";
 
 struct RecoveryError {
   enum class Code : std::uint8_t {

@@ -238,7 +238,9 @@ void PageTable::choose(node::DiskQueue& out) {
       return !a->page && !b->page && (a->device_error || b->device_error);
     };
     if (newest == nullptr || hidden(four[0], four[1]) || hidden(four[2], four[3])) {
-      return fail_recovery(Code::unreadable, "page " + std::to_string(i) + " has no readable copy");
+      const char* const first = std::ranges::any_of(four, &Copy::device_error) ? kDeviceFirst : "";
+      return refuse({Code::unreadable,
+                     name_ + ": page " + std::to_string(i) + " has no readable copy; " + first + kMakeAnew});
     }
     const auto same = [&](const Copy* copy) {
       return copy->page && copy->page->generation == newest->generation;

@@ -385,6 +385,7 @@ TEST(HardStateTable, NoReadableCopyRefuses) {
   };
   EXPECT_FALSE(error_of(image, latent({4})).has_value());
   EXPECT_EQ(error_of(image, latent({4, 6}))->code, Code::unreadable);
+  EXPECT_TRUE(error_of(image, latent({4, 6}))->text.contains(kDeviceFirst));
   EXPECT_EQ(error_of(image, latent({0, 2}))->code, Code::unreadable);  // perhaps a newer generation lay there
   // A device that reads nothing may do so again: that is no reason to give up what lies on it.
   EXPECT_EQ(error_of(image, latent({0, 1, 2, 3, 4, 5, 6, 7}))->code, Code::io);

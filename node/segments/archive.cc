@@ -352,6 +352,12 @@ std::vector<Damage> Archive::damages(GroupId group) const {
   return found;
 }
 
+bool Archive::is_unreadable(GroupId group, FileKind kind) const {
+  return std::ranges::any_of(damages(group), [kind](const Damage& damage) {
+    return damage.file.kind == kind && damage.problem == Problem::unreadable;
+  });
+}
+
 bool Archive::holds(GroupId group, Index first, Index last) const {
   const std::vector<Summary> segments = files(group, FileKind::segment);
   if (segments.empty() || segments.front().begin.entry.index >= first ||

@@ -131,6 +131,8 @@ class Archive {
   [[nodiscard]] bool has_hole(GroupId group, TxnId from = {}) const;
   // What is known so far: files at once, blocks when somebody reads them. In order. Looks at all files of the group.
   [[nodiscard]] std::vector<Damage> damages(GroupId group) const;
+  // One of those is an error of the device, which may pass.
+  [[nodiscard]] bool is_unreadable(GroupId group, FileKind kind) const;
   // Entries [first, last], all of them, without any known damage.
   [[nodiscard]] bool holds(GroupId group, Index first, Index last) const;
   [[nodiscard]] ArchiveTotals totals() const;
