@@ -175,6 +175,7 @@ def by_hand(run):
     ctest(run, "tests", BUILD / "release", 1800, ["build release"])
     reel = program("release", "reel")
     run.stage("simulation", [reel, "sim", "--seeds", "1..200"], 300, ["build release"])
+    run.stage("simulation at sites", [reel, "sim", "--seeds", "1..200", "--strategy", "sites"], 300, ["build release"])
 
 
 def commit_number():
@@ -189,8 +190,9 @@ def deeper(run):
     """
     number = commit_number()
     first = 1_000_000 + 10_000 * number
-    new_seeds = ["sim", "--seeds", f"{first}..{first + 999}", "--minutes"]
-    run.stage("new seeds", [program("release", "reel"), *new_seeds, "5"], 600, ["build release"])
+    new_seeds = ["sim", "--seeds", f"{first}..{first + 499}", "--minutes"]
+    run.stage("new seeds", [program("release", "reel"), *new_seeds, "2.5"], 400, ["build release"])
+    run.stage("new seeds at sites", [program("release", "reel"), *new_seeds, "2.5", "--strategy", "sites"], 400, ["build release"])
     # In a whole storm some work seldom gets far enough to go wrong (sim/README.md).
     themes = [",".join(classes) for classes in itertools.combinations(FAULT_CLASSES, 3)]
     theme = themes[number % len(themes)]

@@ -123,6 +123,7 @@ class Node {
   const journal::Stamp& stamp() const { return stamp_; }
   StatusResult status() const;
   DiskReport disk_report() const;
+  const Findings& findings() const { return findings_; }
   const Group* group(GroupId id) const {
     return id.value == 0 || id.value > groups_.size() ? nullptr : groups_[id.value - 1].get();
   }

@@ -29,6 +29,9 @@ bool uses_a_handle(io::DiskVerb verb) {
 // Draw places of one crash: one per question, so that an override can name it.
 enum CrashPlace : std::uint32_t { kFate, kPattern, kBoundary, kSector, kDamage, kNameFate, kSizeFate };
 
+// In the serial of an operation whose fate was drawn once: that in a later power loss is another draw.
+constexpr std::uint64_t kOutlivedAKill = std::uint64_t{1} << 40;
+
 std::uint64_t sector_key(std::uint64_t serial, std::uint64_t sector) { return (serial << 20) | sector; }
 
 // What is written stays for long, and is mostly zeros: small records in whole sectors. Kept as it was written, a long run with
@@ -62,7 +65,7 @@ std::uint64_t digest_of(const io::DiskRequest& request, const std::vector<Page>&
 
 // ---- life of an operation ---------------------------------------------------------------------------------
 
-Disk::Submitted Disk::submit(io::DiskRequest&& request, io::Instant now) {
+Disk::Submitted Disk::submit(io::DiskRequest&& request, io::Instant now, const RequestFault& fault) {
   REEL_CHECK(in_flight_ < kInFlightMax);
   Inode inode = kNoInode;
   if (uses_a_handle(request.verb)) {
@@ -73,7 +76,7 @@ Disk::Submitted Disk::submit(io::DiskRequest&& request, io::Instant now) {
   Submitted submitted;
   std::vector<Page> pages = pages_of(std::exchange(request.data, {}), request.length, recent_);
   submitted.digest = digest_of(request, pages);
-  submitted.done = completion_time(request, now);
+  submitted.done = completion_time(request, now) + fault.delay;
   if (free_pending_.empty()) {
     free_pending_.push_back(static_cast<std::uint32_t>(pending_.size()));
     pending_.emplace_back();
@@ -86,6 +89,8 @@ Disk::Submitted Disk::submit(io::DiskRequest&& request, io::Instant now) {
   pending.inode = inode;
   pending.serial = submissions_++;
   pending.covered = completions_;
+  pending.fails = fault.fails;
+  if (fault.again) ever_.set(static_cast<std::size_t>(FaultKind::disk_latent));
   pending.live = true;
   ++in_flight_;
   return submitted;
@@ -100,7 +105,7 @@ io::DiskResult Disk::complete(std::uint32_t slot) {
   result.op = request.op;
   result.verb = request.verb;
   result.file = request.file;
-  if (troubled_) [[unlikely]]
+  if (troubled_ || pending.fails) [[unlikely]]
     result.status = failure_of(pending);
   if (request.verb == io::DiskVerb::write && result.status == io::DiskStatus::ok && !has_room(pending))
     result.status = io::DiskStatus::no_space;
@@ -443,6 +448,7 @@ void Disk::sync_directory(std::uint64_t covered) {
 // ---- crash ------------------------------------------------------------------------------------------------
 
 void Disk::crash(const DiskCrash& how) {
+  crashed_at_ = completions_;
   lately_.reset();
   if (lies_ && how.power) {
     if (how.lies) lose_what_was_confirmed();
@@ -478,6 +484,7 @@ void Disk::crash_in_flight(const DiskCrash& how) {
           file.writes.pop_back();
         } else {
           last.acknowledged = true;
+          last.serial |= kOutlivedAKill;
           apply(file.visible, last);
         }
       }
@@ -488,7 +495,10 @@ void Disk::crash_in_flight(const DiskCrash& how) {
         const std::size_t before = names_.size();
         (void)change_name(pending);
         // With the power gone, crash_names() draws whether it happened.
-        if (names_.size() > before) names_.back().acknowledged = !how.power;
+        if (names_.size() > before) {
+          names_.back().acknowledged = !how.power;
+          if (!how.power) names_.back().serial |= kOutlivedAKill;
+        }
         handles_.clear();
       }
     }
@@ -499,7 +509,7 @@ void Disk::crash_in_flight(const DiskCrash& how) {
 }
 
 bool Disk::survives(std::uint64_t serial, bool acknowledged, const DiskCrash& how) {
-  if (acknowledged && !how.loss) return true;
+  if (acknowledged && (!how.loss || how.data_only)) return true;
   const bool kept = draw(Choice::disk_crash, kNameFate, serial, 2) == 0;
   if (acknowledged && !kept) counters_.fire(FaultKind::disk_crash_loss, machine_);
   if (!acknowledged && kept) counters_.fire(FaultKind::disk_crash_durable, machine_);
@@ -529,7 +539,7 @@ void Disk::crash_file(File& file, const DiskCrash& how) {
     make_durable(file, std::move(write));
   }
   file.writes.clear();
-  if (file.size_volatile && how.loss) {
+  if (file.size_volatile && how.loss && !how.data_only) {
     // Of a file that was never synced, the name may survive without the size.
     const std::uint64_t quarters = 4 - draw(Choice::disk_crash, kSizeFate, file.serial, 5);
     if (quarters < 4) counters_.fire(FaultKind::disk_crash_loss, machine_);
@@ -681,6 +691,13 @@ std::size_t Disk::volatile_operations() const {
   std::size_t count = names_.size();
   for (const File& file : inodes_) count += file.writes.size();
   return count;
+}
+
+bool Disk::caches_for_an_earlier_life() const {
+  const auto begins_early = [this](const auto& list) {
+    return !list.empty() && list.front().completed <= crashed_at_;
+  };
+  return begins_early(names_) || std::ranges::any_of(inodes_, begins_early, &File::writes);
 }
 
 std::uint64_t Disk::pages_held() const {

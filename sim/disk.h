@@ -45,11 +45,12 @@ struct DiskOptions {
 // are in doubt, and what was completed but not synced stays volatile, for a later power loss to take.
 struct DiskCrash {
   bool power = false;
-  bool loss = false;     // disk.crash_loss: with power, completed but unsynced operations may be lost
-  bool torn = false;     // disk.crash_torn: a write in doubt may survive in part
-  bool durable = false;  // disk.crash_durable: an operation in flight may survive
-  bool dirents = false;  // disk.dirent_loss: with power, names that no directory sync covered may be undone
-  bool lies = false;     // disk.lying_sync: with power, what a sync has confirmed while it lied may be lost
+  bool loss = false;       // disk.crash_loss: with power, completed but unsynced operations may be lost
+  bool torn = false;       // disk.crash_torn: a write in doubt may survive in part
+  bool durable = false;    // disk.crash_durable: an operation in flight may survive
+  bool dirents = false;    // disk.dirent_loss: with power, names that no directory sync covered may be undone
+  bool lies = false;       // disk.lying_sync: with power, what a sync has confirmed while it lied may be lost
+  bool data_only = false;  // `loss` spares names and sizes, as where those have a journal of their own
 };
 
 // What fault programs have switched on for one disk; rebuilt whenever a program starts or ends.
@@ -61,6 +62,22 @@ struct DiskFaults {
   bool full_at_write = false;
   bool full_at_sync = false;
 };
+
+// What befalls one request, and no other.
+struct RequestFault {
+  io::Duration delay{};              // disk.stall
+  std::optional<FaultKind> fails{};  // disk.eio, disk.sync_error
+  // The same read has failed before: ever() takes that for disk.latent, as the process must.
+  bool again = false;
+};
+
+constexpr bool changes_something(io::DiskVerb verb) {
+  return verb == io::DiskVerb::create || verb == io::DiskVerb::remove || verb == io::DiskVerb::write ||
+         verb == io::DiskVerb::sync || verb == io::DiskVerb::sync_directory || verb == io::DiskVerb::rename;
+}
+constexpr bool is_sync(io::DiskVerb verb) {
+  return verb == io::DiskVerb::sync || verb == io::DiskVerb::sync_directory;
+}
 
 // One sector of a file.
 struct DiskSector {
@@ -81,7 +98,7 @@ class Disk {
     io::Instant done;          // when complete() is due, in world time
     std::uint64_t digest = 0;  // of the request
   };
-  [[nodiscard]] Submitted submit(io::DiskRequest&& request, io::Instant now);
+  [[nodiscard]] Submitted submit(io::DiskRequest&& request, io::Instant now, const RequestFault& fault = {});
   // The operation takes effect and its slot is free again.
   [[nodiscard]] io::DiskResult complete(std::uint32_t slot);
   // Everything in flight and every handle is gone. The counters learn which kinds changed anything.
@@ -159,6 +176,8 @@ class Disk {
   std::uint64_t read_digest() const { return read_.value(); }
   std::size_t in_flight() const { return in_flight_; }
   std::size_t volatile_operations() const;
+  // One of those is of a process that was killed: the present one sees it, and a power loss may still take it.
+  bool caches_for_an_earlier_life() const;
   // 4 KiB pages that hold memory, in both images; a page that is in both counts twice.
   std::uint64_t pages_held() const;
   void set_options(const DiskOptions& options) { options_ = options; }
@@ -203,6 +222,7 @@ class Disk {
     Inode inode = kNoInode;
     std::uint64_t serial = 0;
     std::uint64_t covered = 0;  // completions that had happened at submission: what a sync covers
+    std::optional<FaultKind> fails;
     bool live = false;
   };
   enum class Fate : std::uint8_t { applied, lost, partial };
@@ -280,6 +300,7 @@ class Disk {
   std::size_t in_flight_ = 0;
   std::uint64_t submissions_ = 0;
   std::uint64_t completions_ = 0;
+  std::uint64_t crashed_at_ = 0;  // completions before the last crash
   io::Hasher read_;
   io::Duration extra_mean_;
   bool extra_fired_ = false;

@@ -15,17 +15,10 @@ constexpr std::size_t kBlockBytes = 512;  // what rot damages within a sector
 // Draw places of Choice::disk_fault.
 enum Place : std::uint32_t { kPrefix, kGone, kRotBlock, kRotBits, kForgets, kForgetsBehind, kForgotten };
 
-bool changes_something(io::DiskVerb verb) {
-  return verb == io::DiskVerb::create || verb == io::DiskVerb::remove || verb == io::DiskVerb::write ||
-         verb == io::DiskVerb::sync || verb == io::DiskVerb::sync_directory || verb == io::DiskVerb::rename;
-}
-
 bool is_of_names(io::DiskVerb verb) {
   return verb == io::DiskVerb::list || verb == io::DiskVerb::open || verb == io::DiskVerb::create ||
          verb == io::DiskVerb::rename || verb == io::DiskVerb::remove;
 }
-
-bool is_sync(io::DiskVerb verb) { return verb == io::DiskVerb::sync || verb == io::DiskVerb::sync_directory; }
 
 }  // namespace
 
@@ -56,6 +49,7 @@ void Disk::fail_of_names(std::uint32_t after) {
 }
 
 void Disk::end_failures() {
+  for (Pending& pending : pending_) pending.fails.reset();
   names_before_failure_.reset();
   next_.reset();
   misread_.reset();
@@ -87,6 +81,10 @@ io::DiskStatus Disk::failure_of(const Pending& pending) {
   }
   if (is_sync(verb) && faults_.sync_fails) {
     fired(FaultKind::disk_sync_error_sticky);
+    return io::DiskStatus::io_error;
+  }
+  if (pending.fails) {
+    fired(*pending.fails);
     return io::DiskStatus::io_error;
   }
   if (is_sync(verb) && met(FaultKind::disk_sync_error)) return io::DiskStatus::io_error;

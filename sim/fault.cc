@@ -23,12 +23,15 @@ Faults::Faults(World& world, Ledger& ledger, FaultPlan plan)
       states_(programs_.size()) {
   for (const FaultProgram& program : programs_) {
     REEL_CHECK(program.id > 0 && program.id <= kProgramIdMax && program.start <= program.end);
+    REEL_CHECK(program.sites == Sites::none ||
+               (program.odds > 0 && can_strike_at(program.sites, program.kind)));
   }
 }
 
 void Faults::start() {
   REEL_CHECK(!started_);
   started_ = true;
+  watch_sites();
   everybody_ = world_.machines(MachineRole::node);
   const std::vector<io::NodeId> clients = world_.machines(MachineRole::client);
   everybody_.insert(everybody_.end(), clients.begin(), clients.end());
@@ -105,7 +108,7 @@ void Faults::begin(std::size_t index) {
   }
   if (is_disk_state(program.kind)) apply_disks();
   if (makes_forget(program.kind)) begin_to_forget(program, true);
-  if (strikes(program.kind)) plan_strike(index);
+  if (strikes(program.kind) && program.sites == Sites::none) plan_strike(index);
 }
 
 std::vector<FaultProgram> Faults::active() const {
@@ -154,22 +157,26 @@ void Faults::strike(std::size_t index, bool goes_on) {
     return;
   }
   if (makes_forget(program.kind)) return forget(index, number);  // once
+  carry_out(program, number);
+  if (goes_on) plan_strike(index);
+}
+
+void Faults::carry_out(const FaultProgram& program, std::uint64_t strike) {
   switch (program.kind) {
-    case FaultKind::net_clog: clog(program, number); break;
+    case FaultKind::net_clog: clog(program, strike); break;
     case FaultKind::net_reset:
-    case FaultKind::net_half_open: reset(program, number); break;
-    case FaultKind::node_restart_all: restart_all(program, number); break;
-    case FaultKind::disk_rot_quorum: rot_quorum(program, number); break;
+    case FaultKind::net_half_open: reset(program, strike); break;
+    case FaultKind::node_restart_all: restart_all(program, strike); break;
+    case FaultKind::disk_rot_quorum: rot_quorum(program, strike); break;
     case FaultKind::client_garbage:
     case FaultKind::load_burst:
     case FaultKind::load_hot_key:
     case FaultKind::admin_transfer:
     case FaultKind::admin_snapshot:
     case FaultKind::admin_truncate:
-    case FaultKind::admin_pause: act(program, number); break;
-    default: strike_nodes(program, number);
+    case FaultKind::admin_pause: act(program, strike); break;
+    default: strike_nodes(program, strike);
   }
-  if (goes_on) plan_strike(index);
 }
 
 // Whoever knows the protocol does it.

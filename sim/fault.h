@@ -6,10 +6,13 @@
 // stays as broken as it is, or is broken for good now.
 #pragma once
 
+#include <array>
 #include <bitset>
 #include <cstdint>
 #include <expected>
+#include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -18,6 +21,7 @@
 
 #include "io/ports/strong.h"
 #include "io/ports/time.h"
+#include "sim/disk_sites.h"
 #include "sim/fault_kind.h"
 #include "sim/ledger.h"
 #include "sim/world.h"
@@ -25,6 +29,17 @@
 namespace reel::sim {
 
 inline constexpr std::uint32_t kProgramIdMax = 65'535;
+
+// Where in the code a program may strike.
+enum class Sites : std::uint8_t {
+  none,      // it strikes by the clock
+  requests,  // to the disk (disk_sites.h): this one alone is late or fails, or is in flight at a crash
+  parcels,   // by their kind (Mischief::kind_of): this one alone is lost or late, or comes twice
+  marks,     // right behind the step that has reached one (Faults::mark)
+};
+inline constexpr std::size_t kSites = 4;
+[[nodiscard]] const char* name_of(Sites sites);
+[[nodiscard]] bool can_strike_at(Sites sites, FaultKind kind);
 
 struct FaultProgram {
   std::uint32_t id =
@@ -55,6 +70,10 @@ struct FaultProgram {
   // machine, and with a strike. It lasts `end` - `start`.
   std::uint32_t moment = 0;
   std::uint32_t skip = 0;
+  // With sites, and no moment: the nth time that a target passes one is struck in one of `odds` × n cases. So a site that
+  // is passed once gets a tenth of the strikes of one that is passed 10,000 times; by the clock it would get next to none.
+  Sites sites = Sites::none;
+  std::uint32_t odds = 0;
   bool operator==(const FaultProgram&) const = default;
 };
 inline constexpr std::uint32_t kMomentsMax = 64;
@@ -78,6 +97,7 @@ struct PlanOptions {
   // Moments that programs may wait for: [0] is number 1. So many of each may be let pass.
   std::vector<std::uint32_t> moment_skips_max{};
   std::uint32_t moment_permille = 250;         // how likely a program waits for one, if its kind can
+  bool at_sites = false;                       // programs that strike at sites, and fewer others; never calm
   io::Duration client_lease = io::seconds(1);  // a client that is silent for longer is taken for dead
   // Of the clients, those to whom that matters; if there are any, zombies are of them.
   std::vector<io::NodeId> lease_holders{};
@@ -112,6 +132,8 @@ class Mischief {
   virtual bool strike(const FaultProgram& program, io::NodeId node, std::uint64_t draw) = 0;
   // A state of a process begins or ends.
   virtual bool hold(const FaultProgram& program, io::NodeId node, bool on) = 0;
+  // The same number for parcels that play the same part in the protocol, under every compiler.
+  virtual std::uint64_t kind_of(const io::Parcel&) const { return 0; }
   // What a later version with another format would have left on this disk. All of it settled; nothing if formats are unknown.
   virtual std::vector<Rewritten> as_of_a_later_version(const Disk& disk, std::uint64_t draw) {
     (void)disk, (void)draw;
@@ -133,6 +155,8 @@ class Faults {
   // A moment of the protocol has come at this machine; from within its step, or outside of all. Cheap if nobody waits for it.
   void moment(std::uint32_t number, io::NodeId whose);
   bool awaits(std::uint32_t number) const { return awaited_[number]; }
+  // The code of this machine has reached a place of this name; likewise.
+  void mark(std::string_view name, io::NodeId whose);
   // Ends the first phase: every program ends; machines of the core are up, connected and healthy from now on.
   // Of the others, those that are down, paused or cut stay so for ever, and each healthy one meets a drawn
   // end. Clients belong to the core when they are named in it.
@@ -153,14 +177,16 @@ class Faults {
     bool begun = false;       // its moment has come
     std::uint32_t skips = 0;  // that its moment is let pass
     std::uint64_t strikes = 0;
-    bool refused = false;           // amnesia: the ledger has refused it until now
-    std::vector<io::NodeId> out{};  // net.swizzle: cut off now
+    bool refused = false;                             // amnesia: the ledger has refused it until now
+    std::vector<io::NodeId> out{};                    // net.swizzle: cut off now
+    std::map<std::uint32_t, std::uint32_t> passes{};  // of each site by each machine
   };
 
   void begin(std::size_t index);
   void end(std::size_t index);
   void plan_strike(std::size_t index);
   void strike(std::size_t index, bool goes_on);
+  void carry_out(const FaultProgram& program, std::uint64_t strike);
   void strike_nodes(const FaultProgram& program, std::uint64_t strike);
   void crash(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void restart_all(const FaultProgram& program, std::uint64_t strike);
@@ -180,6 +206,17 @@ class Faults {
   void apply_disks();
   void swizzle(std::size_t index);
   void put_out(std::size_t index, io::NodeId node, bool out);
+  // fault_sites.cc
+  void watch_sites();
+  std::optional<std::uint64_t> passes(std::size_t index, io::NodeId node, std::uint64_t site,
+                                      std::uint32_t odds);
+  std::vector<std::size_t>& programs_at(Sites sites) { return by_sites_[static_cast<std::size_t>(sites)]; }
+  void record_strike(const FaultProgram& program, io::NodeId node);
+  io::Duration delay_of(const FaultProgram& program, std::uint64_t strike);
+  ParcelFault sent(io::NodeId from, const io::Parcel& parcel);
+  RequestFault asked(io::NodeId node, const io::DiskRequest& request);
+  bool fail_request(FaultKind kind, io::NodeId node, const io::DiskRequest& request, RequestFault& fault);
+  void crash_at_request(const FaultProgram& program, std::uint64_t strike, io::NodeId node, bool is_heir);
   // fault_clock.cc
   void set_clock(const FaultProgram& program, bool on);
   bool strikes_clock(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
@@ -229,6 +266,9 @@ class Faults {
   std::vector<FaultProgram> programs_;  // as they run: those that wait for a moment begin when it comes
   std::vector<State> states_;
   std::bitset<kMomentsMax> awaited_;
+  std::array<std::vector<std::size_t>, kSites> by_sites_;  // indexes of programs
+  std::map<io::NodeId, DiskSites> disk_sites_;
+  std::set<std::uint64_t> failed_reads_;  // digests
   io::Instant last_end_{INT64_MIN};
   Mischief* mischief_ = nullptr;
   std::vector<io::NodeId> everybody_;

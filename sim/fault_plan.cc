@@ -71,6 +71,8 @@ class PlanDraw {
   void fill(FaultProgram& program, std::uint32_t number);
   void await(FaultProgram& program, std::uint32_t number);
   std::uint32_t programs_of(FaultKind kind);
+  void thin_out(FaultSet& on);
+  std::vector<FaultProgram> programs_at_sites();
 
  private:
   std::uint64_t phase() const { return static_cast<std::uint64_t>((options_.end - options_.start).ns); }
@@ -99,6 +101,23 @@ constexpr std::array<std::pair<FaultKind, FaultKind>, 10> kPairs = {{
     {FaultKind::clock_freeze, FaultKind::net_isolate},
 }};
 constexpr std::uint32_t kPairPermille = 250;
+
+// What may strike at sites, and in which share of the runs that have such programs.
+struct AtSites {
+  Sites sites;
+  FaultKind kind;
+  std::uint32_t permille;
+};
+constexpr AtSites kAtSites[] = {
+    {Sites::requests, FaultKind::node_crash, 500},   {Sites::requests, FaultKind::disk_stall, 400},
+    {Sites::requests, FaultKind::disk_eio, 150},     {Sites::requests, FaultKind::disk_sync_error, 150},
+    {Sites::parcels, FaultKind::net_drop, 250},      {Sites::parcels, FaultKind::net_reorder, 400},
+    {Sites::parcels, FaultKind::net_duplicate, 400}, {Sites::marks, FaultKind::disk_wiped, 100},
+    {Sites::marks, FaultKind::node_crash, 200},      {Sites::marks, FaultKind::node_restart_all, 100},
+    {Sites::marks, FaultKind::node_pause, 200},      {Sites::marks, FaultKind::disk_rot, 150},
+    {Sites::marks, FaultKind::admin_transfer, 150},  {Sites::marks, FaultKind::admin_snapshot, 200},
+    {Sites::marks, FaultKind::admin_truncate, 150},
+};
 
 std::uint32_t PlanDraw::programs_of(FaultKind kind) {
   if (is_cut(kind)) return static_cast<std::uint32_t>(range(kind, 0, 1, 1, 3)) * options_.intensity;
@@ -367,13 +386,53 @@ void PlanDraw::await(FaultProgram& program, std::uint32_t number) {
   program.skip = static_cast<std::uint32_t>(range(program.kind, number, 23, 0, most));
 }
 
+// In a whole storm little gets as far as a rare site. What a crash does to a disk stays in any case.
+void PlanDraw::thin_out(FaultSet& on) {
+  using enum FaultKind;
+  constexpr std::uint32_t kKeptPermille = 300;
+  for (std::uint32_t i = 0; i < kFaultKinds; ++i) {
+    const auto kind = static_cast<FaultKind>(i);
+    const bool is_of_a_crash =
+        kind == disk_crash_loss || kind == disk_crash_torn || kind == disk_crash_durable;
+    on[i] = is_of_a_crash ? options_.allowed[i] : on[i] && permille(0x300 + i, kKeptPermille);
+  }
+}
+
+// Without ids.
+std::vector<FaultProgram> PlanDraw::programs_at_sites() {
+  std::vector<FaultProgram> programs;
+  std::uint32_t number = 0x200;  // beyond those of other programs
+  for (const auto& [sites, kind, share] : kAtSites) {
+    ++number;
+    if (!options_.allowed[static_cast<std::size_t>(kind)] || options_.nodes.size() < nodes_needed_by(kind))
+      continue;
+    if (!permille(number, options_.kind_permille == 1000 ? 1000 : share)) continue;
+    FaultProgram program{.kind = kind, .sites = sites};
+    fill_strikes(program, number);
+    program.mean = {};
+    // Strikes are many, so most are short; but a parcel that is late keeps nobody from working.
+    const std::uint64_t doublings = range(kind, number, 24, 0, 8);
+    if (program.length.ns > 0 && !is_mischief(kind)) program.length = span_of((2 * kMs) << doublings);
+    if (sites == Sites::parcels && kind != FaultKind::net_drop)
+      program.length = span_of((8 * kMs) << doublings);
+    program.odds = 1u << range(kind, number, 25, 0, 3);
+    if (sites == Sites::requests && coin(kind, number, 26, 0)) {
+      one_target(program, number);  // it is struck often, while the others go on
+    } else if (sites != Sites::parcels) {
+      program.odds *= static_cast<std::uint32_t>(options_.nodes.size());
+    }
+    programs.push_back(std::move(program));
+  }
+  return programs;
+}
+
 }  // namespace
 
 FaultPlan FaultPlan::draw(Decisions& decisions, const PlanOptions& options) {
   REEL_CHECK(!options.nodes.empty() && options.start < options.end);
   FaultPlan plan;
   PlanDraw draw(decisions, options);
-  if (draw.permille(0, options.calm_permille)) return plan;
+  if (!options.at_sites && draw.permille(0, options.calm_permille)) return plan;
   FaultSet on;
   // Half of the runs have none of the faults that stop nodes; the others a few of the many.
   const bool stopping = draw.permille(0x100, options.kind_permille);
@@ -397,6 +456,7 @@ FaultPlan FaultPlan::draw(Decisions& decisions, const PlanOptions& options) {
   const bool crash = on[index(FaultKind::node_crash)] || on[index(FaultKind::node_crash_loop)] ||
                      on[index(FaultKind::node_restart_all)];
   if (disk_crash && !crash) on[index(FaultKind::node_crash)] = options.allowed[index(FaultKind::node_crash)];
+  if (options.at_sites) draw.thin_out(on);
   std::uint32_t id = 0;
   for (std::size_t i = 0; i < kFaultKinds; ++i) {
     const auto kind = static_cast<FaultKind>(i);
@@ -412,6 +472,11 @@ FaultPlan FaultPlan::draw(Decisions& decisions, const PlanOptions& options) {
       draw.await(program, number);
       plan.programs.push_back(std::move(program));
     }
+  }
+  if (!options.at_sites) return plan;
+  for (FaultProgram& program : draw.programs_at_sites()) {
+    program.id = ++id;
+    plan.programs.push_back(std::move(program));
   }
   return plan;
 }
@@ -436,6 +501,8 @@ std::string FaultPlan::text() const {
     if (program.length.ns != 0) out += " length=" + std::to_string(program.length.ns);
     if (program.moment != 0) out += " moment=" + std::to_string(program.moment);
     if (program.skip != 0) out += " skip=" + std::to_string(program.skip);
+    if (program.sites != Sites::none)
+      out += " " + std::string(name_of(program.sites)) + "=" + std::to_string(program.odds);
     out += '\n';
   }
   return out;
@@ -465,6 +532,16 @@ bool read_targets(std::string_view list, std::vector<io::NodeId>& targets) {
   return true;
 }
 
+bool read_sites(std::string_view name, std::uint64_t odds, FaultProgram& program) {
+  for (const Sites sites : {Sites::requests, Sites::parcels, Sites::marks}) {
+    if (name != name_of(sites)) continue;
+    program.sites = sites;
+    program.odds = static_cast<std::uint32_t>(odds);
+    return odds > 0 && odds <= 1'000'000 && can_strike_at(sites, program.kind);
+  }
+  return false;
+}
+
 bool read_field(std::string_view name, std::string_view text, FaultProgram& program) {
   constexpr std::uint64_t kSpanMax = 1ull << 56;
   std::uint64_t value = 0;
@@ -491,7 +568,7 @@ bool read_field(std::string_view name, std::string_view text, FaultProgram& prog
   } else if (name == "length") {
     program.length.ns = static_cast<std::int64_t>(value);
   } else {
-    return false;
+    return read_sites(name, value, program);
   }
   return true;
 }
@@ -524,6 +601,8 @@ std::expected<FaultPlan, std::string> FaultPlan::parse(std::string_view text) {
       return std::unexpected(
           "a fault plan has a program without an id of its own, or one that ends before it starts");
     }
+    if (program.sites != Sites::none && program.moment != 0)
+      return std::unexpected("a fault plan has a program with both sites and a moment");
     ids.set(program.id);
     plan.programs.push_back(std::move(program));
   }

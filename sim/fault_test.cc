@@ -731,7 +731,8 @@ TEST(FaultPlan, TextRoundTrip) {
     const FaultPlan plan = FaultPlan::draw(decisions, {.nodes = kNodes,
                                                        .clients = {NodeId(100)},
                                                        .start = io::Instant{5},
-                                                       .end = io::Instant{9'000'000'000}});
+                                                       .end = io::Instant{9'000'000'000},
+                                                       .at_sites = seed % 2 == 0});
     const auto parsed = FaultPlan::parse(plan.text());
     ASSERT_TRUE(parsed.has_value()) << parsed.error();
     EXPECT_EQ(*parsed, plan);
@@ -746,7 +747,9 @@ TEST(FaultPlan, BadTextIsRefused) {
         "net.drop id=1 start=0 end=99999999999999999999\n", "net.drop id=1 start=0 end=-1\n",
         "net.drop id=1 start=0 end=1 targets=1,x\n", "net.drop id=1 start=0 end=1 permille=1001\n",
         "net.drop id=1 start=0 end=1 colour=3\n", "net.drop id=70000 start=0 end=1\n", "net.drop id\n",
-        "net.drop id=1 start=0 end=1 targets=70000\n"}) {
+        "net.drop id=1 start=0 end=1 targets=70000\n", "net.drop id=1 start=0 end=1 parcels=0\n",
+        "net.drop id=1 start=0 end=1 requests=2\n", "net.drop id=1 start=0 end=1 marks=2\n",
+        "node.crash id=1 start=0 end=1 marks=2 moment=1\n"}) {
     EXPECT_FALSE(FaultPlan::parse(bad).has_value()) << bad;
   }
   EXPECT_TRUE(FaultPlan::parse("")->programs.empty());

@@ -275,8 +275,11 @@ void Network::transmit(EventKind kind, std::uint32_t from, std::uint32_t to, std
   std::uint64_t wait_ns = 0;
   if (used.faults.kib_per_second != 0 && !waits_for_link(used, from, parcel, &wait_ns)) [[unlikely]]
     return;
-  const bool twice =
-      decisions.permille({Choice::net_duplicate, where, 0, counter}, used.faults.duplicate_permille);
+  const ParcelFault fault = tap_ && from != to ? tap_(world_.id_of(from), parcel) : ParcelFault{};
+  if (fault.lost) return world_.counters_.fire(FaultKind::net_drop, from);
+  if (fault.late.ns > 0) world_.counters_.fire(FaultKind::net_reorder, from);
+  const bool twice = fault.again.ns > 0 || decisions.permille({Choice::net_duplicate, where, 0, counter},
+                                                              used.faults.duplicate_permille);
   const auto launch = [&](io::Parcel one, bool duplicate) {
     const EventSlot slot = world_.queue_.make();
     Event& event = world_.queue_[slot];
@@ -289,7 +292,7 @@ void Network::transmit(EventKind kind, std::uint32_t from, std::uint32_t to, std
     event.b = b;
     event.digest = digest;
     event.parcel = std::move(one);
-    schedule(used, where, slot, counter, duplicate, wait_ns);
+    schedule(used, where, slot, counter, duplicate, wait_ns, duplicate ? fault.again : fault.late);
   };
   if (twice) launch(parcel, false);
   launch(std::move(parcel), twice);
@@ -445,7 +448,7 @@ bool Network::waits_for_link(Link& used, std::uint32_t from, const io::Parcel& p
 }
 
 void Network::schedule(Link& used, std::uint32_t where, EventSlot slot, std::uint64_t counter, bool duplicate,
-                       std::uint64_t wait_ns) {
+                       std::uint64_t wait_ns, io::Duration held_up) {
   Decisions& decisions = world_.decisions_;
   const LinkFaults& faults = used.faults;
   const std::uint32_t from = world_.queue_[slot].peer;
@@ -464,14 +467,14 @@ void Network::schedule(Link& used, std::uint32_t where, EventSlot slot, std::uin
     }
   }
   if (duplicate) ns += decisions.exponential({Choice::net_duplicate, where, 1, counter}, 10 * ns);
-  io::Instant arrival = world_.now_ + span_of(ns + wait_ns);
+  io::Instant arrival = world_.now_ + span_of(ns + wait_ns) + held_up;
   const bool reordered =
       decisions.permille({Choice::net_reorder, where, copy, counter}, faults.reorder_permille);
   if (reordered) {
     const std::uint64_t late = decisions.exponential({Choice::net_reorder, where, 2 + copy, counter}, 4 * ns);
     arrival = arrival + span_of(late);
     world_.counters_.fire(FaultKind::net_reorder, from);
-  } else if (!duplicate) {
+  } else if (!duplicate && held_up.ns == 0) {
     arrival.ns = std::max(arrival.ns, used.last_arrival + 1);
     used.last_arrival = arrival.ns;
   }

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <utility>
@@ -57,6 +58,13 @@ struct LinkFaults {
   std::uint32_t program = 0;  // that cut it: fires once per program and link
 };
 
+// What befalls one parcel, and no other.
+struct ParcelFault {
+  bool lost = false;     // net.drop
+  io::Duration late{};   // net.reorder: others overtake it meanwhile
+  io::Duration again{};  // net.duplicate: a copy comes so much later
+};
+
 struct NetworkCounters {
   std::uint64_t sent = 0;
   std::uint64_t delivered = 0;
@@ -97,6 +105,9 @@ class Network {
   void discard(const Event& event);
 
   // Faults. -------------------------------------------------------------------------------------------------
+  // It is asked about every parcel from now on that travels by itself, within the step that sends it.
+  using Tap = std::function<ParcelFault(io::NodeId from, const io::Parcel&)>;
+  void tap(Tap tap) { tap_ = std::move(tap); }
   LinkFaults& faults(std::uint32_t from, std::uint32_t to) { return link(from, to).faults; }
   void clear_faults();
   // Nothing arrives on the link before `until`; then everything does, in order.
@@ -185,7 +196,7 @@ class Network {
   void transmit(EventKind kind, std::uint32_t from, std::uint32_t to, std::uint64_t a, std::uint64_t b,
                 io::Parcel parcel);
   void schedule(Link& used, std::uint32_t where, EventSlot slot, std::uint64_t counter, bool duplicate,
-                std::uint64_t wait_ns);
+                std::uint64_t wait_ns, io::Duration held_up);
   void stream(std::uint32_t from, std::uint32_t to, std::uint64_t epoch, std::uint64_t counter,
               const io::Parcel& parcel);
   void send_piece(std::uint32_t from, std::uint32_t to, Stream& used, std::size_t bytes);
@@ -218,6 +229,7 @@ class Network {
   World& world_;
   NetworkOptions options_;
   NetworkCounters counters_;
+  Tap tap_;
   std::uint32_t capacity_ = 0;
   std::vector<Link> links_;
   std::vector<Pair> pairs_;

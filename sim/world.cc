@@ -385,7 +385,8 @@ void World::queue_wake(Machine& machine) {
 }
 
 void World::submit(Machine& machine, io::DiskRequest&& request) {
-  const Disk::Submitted submitted = machine.disk.submit(std::move(request), now_);
+  const RequestFault fault = disk_tap_ ? disk_tap_(machine.id, request) : RequestFault{};
+  const Disk::Submitted submitted = machine.disk.submit(std::move(request), now_, fault);
   fold(submitted.digest);
   const EventSlot slot = queue_.make();
   Event& event = queue_[slot];

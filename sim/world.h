@@ -213,6 +213,9 @@ class World {
 
   // For fault programs: one of this kind has changed what would have happened to this machine.
   void fire(FaultKind kind, io::NodeId machine) { counters_.fire(kind, index_of(machine)); }
+  // For fault programs: it is asked about every disk request from now on, within the step that makes it.
+  using DiskTap = std::function<RequestFault(io::NodeId, const io::DiskRequest&)>;
+  void tap_disks(DiskTap tap) { disk_tap_ = std::move(tap); }
   // For fault programs: the chain and the observers learn that a program started, struck or ended.
   void record_fault(FaultKind kind, io::NodeId machine, std::uint64_t detail);
   // The last of those: an event's record has only its digest.
@@ -294,6 +297,7 @@ class World {
   std::vector<std::function<void()>> controls_;
   std::vector<std::uint32_t> free_controls_;
   std::vector<Observer*> observers_;
+  DiskTap disk_tap_;
   FaultRecord last_fault_;
   io::Instant now_;
   io::Hasher chain_;

@@ -14,12 +14,14 @@ const char* name_of(Strategy strategy) {
     case Strategy::uniform: return "uniform";
     case Strategy::novelty: return "novelty";
     case Strategy::priorities: return "priorities";
+    case Strategy::sites: return "sites";
   }
   return "?";
 }
 
 std::optional<Strategy> strategy_by_name(std::string_view name) {
-  for (const Strategy strategy : {Strategy::uniform, Strategy::novelty, Strategy::priorities}) {
+  for (const Strategy strategy :
+       {Strategy::uniform, Strategy::novelty, Strategy::priorities, Strategy::sites}) {
     if (name == name_of(strategy)) return strategy;
   }
   return std::nullopt;

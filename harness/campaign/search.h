@@ -1,5 +1,5 @@
 // Which run comes next. Seeds in their order, or by novelty: what found new situations lately is tried again in other worlds.
-// Priorities are seeds in their order, too: what is other there is half of the runs (sim/priorities.h).
+// Priorities and sites are seeds in their order, too: what is other there are the runs (sim/priorities.h, sim/fault.h).
 //
 // Novelty (after coverage-guided fuzzing, with situations in the place of branches): a third of the runs are new seeds; the
 // others take the cluster, the workload and the knobs of an old seed, whose last run met the most situations that no run had
@@ -18,7 +18,7 @@
 
 namespace reel::harness {
 
-enum class Strategy : std::uint8_t { uniform, novelty, priorities };
+enum class Strategy : std::uint8_t { uniform, novelty, priorities, sites };
 [[nodiscard]] const char* name_of(Strategy strategy);
 [[nodiscard]] std::optional<Strategy> strategy_by_name(std::string_view name);
 

@@ -70,7 +70,8 @@ void SeedFlags::add_to(CLI::App& command, const std::string& which_seed) {
       .add_option("--strategy", strategy,
                   "uniform: seeds in their order; novelty: as many runs, most of shapes that found new "
                   "situations lately; priorities: seeds in their order, but in half of the runs nodes live "
-                  "behind others, and change places")
+                  "behind others, and change places; sites: seeds in their order, with faults where the code "
+                  "seldom is")
       ->capture_default_str();
   command.add_option("--respin", respin,
                      "with --seed: the cluster of that seed in another world; as novelty names it");
@@ -78,12 +79,13 @@ void SeedFlags::add_to(CLI::App& command, const std::string& which_seed) {
 
 Strategy SeedFlags::known_strategy() const {
   const auto known = strategy_by_name(strategy);
-  if (!known) misuse("unknown strategy '" + strategy + "': use uniform, novelty or priorities");
+  if (!known) misuse("unknown strategy '" + strategy + "': use uniform, novelty, priorities or sites");
   return *known;
 }
 
 SimulationOptions SeedFlags::of_strategy(SimulationOptions options) const {
   options.priorities = known_strategy() == Strategy::priorities;
+  options.sites = known_strategy() == Strategy::sites;
   return options;
 }
 

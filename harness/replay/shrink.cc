@@ -84,7 +84,7 @@ std::uint64_t decisions_of(const Trial& trial, const std::vector<sim::Override>&
     if (is_among(kTiming, draw.key.kind) || is_among(kOther, draw.key.kind) || is_knob(draw.key)) ++count;
   }
   for (const sim::FaultProgram& program : trial.options.cuts.plan->programs) {
-    if (!sim::strikes(program.kind)) ++count;
+    if (!sim::strikes(program.kind) && program.sites == sim::Sites::none) ++count;
   }
   return count;
 }
@@ -481,7 +481,9 @@ class Shrinker {
     const std::vector<sim::FaultProgram>& programs = current_.options.cuts.plan->programs;
     std::vector<Trial> candidates;
     for (std::size_t i = 0; i < programs.size(); ++i) {
-      if (programs[i].permille >= 1000 || std::ranges::count(kShares, programs[i].kind) == 0) continue;
+      if (programs[i].permille >= 1000 || programs[i].sites != sim::Sites::none ||
+          std::ranges::count(kShares, programs[i].kind) == 0)
+        continue;
       candidates.push_back(with_only(kOfParcels, kept));
       candidates.back().options.cuts.plan->programs[i].permille = 1000;
     }

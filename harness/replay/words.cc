@@ -56,6 +56,9 @@ std::string describe(const sim::FaultProgram& program, const Simulation& simulat
   if (program.backward) text += ", backward";
   if (program.moment != 0 && program.moment <= kMoments)
     text += ", begins at " + std::string(name_of(static_cast<Awaited>(program.moment)));
+  if (program.sites != sim::Sites::none)
+    text +=
+        ", at " + std::string(sim::name_of(program.sites)) + " by odds of " + std::to_string(program.odds);
   for (std::size_t i = 0; i < program.targets.size(); ++i)
     text += (i == 0 ? ", of " : " ") + std::to_string(program.targets[i].value);
   return text;

@@ -42,6 +42,16 @@ void add_machine(sim::World& world, io::NodeId id, io::Rights rights) {
   world.add(machine);
 }
 
+// Below 4.
+std::uint32_t variety_of(const PeerBody& body) {
+  const auto of = [](bool one, bool other) { return (one ? 1u : 0u) + (other ? 2u : 0u); };
+  if (const auto* request = std::get_if<VoteRequest>(&body)) return of(request->pre, request->transfer);
+  if (const auto* reply = std::get_if<VoteReply>(&body)) return of(reply->pre, reply->granted);
+  if (const auto* reply = std::get_if<AppendReply>(&body)) return of(reply->accepted, reply->forgot);
+  if (const auto* reply = std::get_if<ArchiveReply>(&body)) return of(reply->snapshot, reply->blocks.empty());
+  return 0;
+}
+
 }  // namespace
 
 ClusterMischief::ClusterMischief(sim::World& world, const MischiefOptions& options,
@@ -110,6 +120,26 @@ void ClusterMischief::limit_history(const std::vector<GroupId>& groups, const Hi
   for (const io::NodeId asked : world_.machines(sim::MachineRole::node)) {
     for (const GroupId group : groups) call(options_.self, asked, RetentionCall{group, limits});
   }
+}
+
+// Which calls, replies or messages it has; a refusal is another kind than a consent.
+std::uint64_t ClusterMischief::kind_of(const io::Parcel& parcel) const {
+  if (parcel.is<ClientCall>()) {
+    const auto* member = std::get_if<ReaderGroupCall>(&parcel.get<ClientCall>());
+    return io::keyed_hash(
+        1, {parcel.get<ClientCall>().index(), member ? static_cast<std::uint64_t>(member->verb) : 0});
+  }
+  if (parcel.is<ClientReply>()) {
+    const auto* error = std::get_if<CallError>(&parcel.get<ClientReply>());
+    return io::keyed_hash(
+        2, {parcel.get<ClientReply>().index(), error ? static_cast<std::uint64_t>(error->code) : 0});
+  }
+  if (!parcel.is<PeerBatch>()) return 0;
+  static_assert(4 * std::variant_size_v<PeerBody> <= 64);
+  std::uint64_t kinds = 0;
+  for (const PeerMessage& message : parcel.get<PeerBatch>().messages)
+    kinds |= std::uint64_t{1} << (4 * message.body.index() + variety_of(message.body));
+  return kinds;
 }
 
 bool ClusterMischief::hold(const sim::FaultProgram& program, io::NodeId node, bool on) {

@@ -49,6 +49,7 @@ class ClusterMischief final : public sim::Mischief {
 
   bool strike(const sim::FaultProgram& program, io::NodeId node, std::uint64_t draw) override;
   bool hold(const sim::FaultProgram& program, io::NodeId node, bool on) override;
+  std::uint64_t kind_of(const io::Parcel& parcel) const override;
   std::vector<sim::Rewritten> as_of_a_later_version(const sim::Disk& disk, std::uint64_t draw) override;
 
  private:

@@ -646,6 +646,7 @@ std::map<std::string, std::string> SimulationOptions::to_map() const {
     map["faults"] = list;
   }
   if (priorities) map["strategy"] = "priorities";
+  if (sites) map["strategy"] = "sites";
   cuts.add_to(map);
   return map;
 }
@@ -689,7 +690,9 @@ std::expected<SimulationOptions, std::string> SimulationOptions::from_map(
         rest.remove_prefix(comma + 1);
       }
     } else if (key == "strategy") {
-      options.priorities = good = value == "priorities";
+      options.priorities = value == "priorities";
+      options.sites = value == "sites";
+      good = options.priorities || options.sites;
     } else if (Cuts::knows(key)) {
       good = options.cuts.set(key, value);
     } else {

@@ -55,7 +55,8 @@ struct SimulationOptions {
   std::optional<Wire> wire;                           // drawn if not given
   std::uint32_t scale = 1;                            // multiplies the clients' transactions: long runs
   bool priorities = false;                            // nodes may live behind others (sim/priorities.h)
-  Cuts cuts;                                          // what a shrinker has left out
+  bool sites = false;  // faults strike at sites of the code (sim/fault.h); not with priorities
+  Cuts cuts;           // what a shrinker has left out
 
   // As strings, for the header of a trace; from_map refuses unknown keys and values with a sentence.
   [[nodiscard]] std::map<std::string, std::string> to_map() const;

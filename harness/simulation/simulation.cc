@@ -208,6 +208,7 @@ sim::FaultPlan Simulation::draw_plan() {
   }
   if (options_.setting == Setting::calm) plan.allowed.reset();
   plan.bounded = options_.mode == Mode::bounded;
+  plan.at_sites = options_.sites;
   plan.moment_skips_max = moment_skips_max();
   if (shape_.group_members > 0) plan.client_lease = shape_.group_patience;
   plan.lease_holders = members_;
@@ -258,8 +259,20 @@ void Simulation::on_step(const node::Node& node, const io::Now&, const node::Eve
   for (const node::Note& note : effects.notes) {
     const auto moment = moment_of(node, note);
     if (moment) faults_->moment(number_of(*moment), node.stamp().node);
+    if (const auto* mark = std::get_if<node::NoteMark>(&note)) faults_->mark(mark->name, node.stamp().node);
   }
   situations_->on_step(node, world().time());
+  if (!node.findings().newest_first().empty()) found_damage(node);
+}
+
+// A node that damages its own files heals them from the others, and no client sees it; until all of them lose their power at once.
+void Simulation::found_damage(const node::Node& node) {
+  const NodeId id = node.stamp().node;
+  if (explains_damage(world().disk(id))) return;
+  const DiskFinding& found = node.findings().newest_first().front().finding;
+  oracles().complain("unexplained-damage", "node " + std::to_string(id.value) +
+                                               " finds damage that no fault of its disk has done: " +
+                                               found.what + "; it is in " + found.file);
 }
 
 // A node that its disk failed says so and stops. Some who run one do what it advises, and it gets another directory. Others start it

@@ -166,6 +166,25 @@ TEST(Simulation, PrioritiesAreRepeatableAndEnd) {
   EXPECT_LE(others, 4u);
 }
 
+// A run with faults at sites could be another one when it is made from its options as text, or from its plan, as a shrinker does.
+TEST(Simulation, SitesAreRepeatable) {
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    SimulationOptions options = seeded(seed);
+    const std::uint64_t plain = Simulation(options).run().chain;
+    options.sites = true;
+    Simulation simulation(options);
+    const RunReport first = simulation.run();
+    EXPECT_EQ(failure_of(first), "") << "seed " << seed;
+    EXPECT_NE(first.chain, plain);
+    for (const auto& plan : {std::optional<sim::FaultPlan>(), std::optional(simulation.faults().plan())}) {
+      options.cuts.plan = plan;
+      SimulationOptions read = SimulationOptions::from_map(options.to_map()).value();
+      read.seed = seed;
+      EXPECT_EQ(Simulation(read).run().chain, first.chain);
+    }
+  }
+}
+
 // What KJ calls may assert, too: an assertion that KJ takes for the failure of a promise would be seen by nobody.
 TEST(Simulation, AnAssertionBehindTheProductionAdaptersEndsTheRun) {
   Tampering tampering;

@@ -1,5 +1,7 @@
 #include "harness/simulation/stopping.h"
 
+#include <algorithm>
+
 namespace reel::harness {
 namespace {
 
@@ -105,6 +107,10 @@ constexpr Explanation kExplanations[] = {
     {FaultKind::disk_lying_sync, kGap, true},  // the manifest that said where a snapshot ends is gone
 };
 
+bool has_met(const sim::Disk& disk, const Explanation& one) {
+  return one.stays ? disk.ever(one.kind) : disk.in_this_life(one.kind);
+}
+
 }  // namespace
 
 const char* verdict_of_stop(std::string_view sentence) {
@@ -115,11 +121,12 @@ const char* verdict_of_stop(std::string_view sentence) {
 }
 
 bool explains(const sim::Disk& disk, std::string_view verdict) {
-  for (const Explanation& one : kExplanations) {
-    if (verdict != one.verdict) continue;
-    if (one.stays ? disk.ever(one.kind) : disk.in_this_life(one.kind)) return true;
-  }
-  return false;
+  return std::ranges::any_of(
+      kExplanations, [&](const Explanation& one) { return verdict == one.verdict && has_met(disk, one); });
+}
+
+bool explains_damage(const sim::Disk& disk) {
+  return std::ranges::any_of(kExplanations, [&disk](const Explanation& one) { return has_met(disk, one); });
 }
 
 }  // namespace reel::harness

@@ -13,5 +13,7 @@ namespace reel::harness {
 [[nodiscard]] const char* verdict_of_stop(std::string_view sentence);
 // Did something happen to this disk for which this is the right verdict?
 [[nodiscard]] bool explains(const sim::Disk& disk, std::string_view verdict);
+// The same of damage that a node finds, and heals without a stop. No crash explains any, whatever it loses or tears.
+[[nodiscard]] bool explains_damage(const sim::Disk& disk);
 
 }  // namespace reel::harness
