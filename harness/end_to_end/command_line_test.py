@@ -1082,8 +1082,8 @@ class Files(Contract):
                 self.refused(FINDING, ["bad.trace"], *command, bad)
         for command in commands:
             self.refused(FINDING, ["nosuch.trace", "No such file"], *command, self.directory / "nosuch.trace")
-        self.assertEqual(self.refused(FINDING, ["bad.trace"], "replay", trace, bad, trace).count(b"the same run"), 2)
             self.refused(FINDING, [str(self.directory)], *command, self.directory)
+        self.assertEqual(self.refused(FINDING, ["bad.trace"], "replay", trace, bad, trace).count(b"the same run"), 2)
         self.refused(FINDING, ["cannot write"], "sim", "--seed", 5, "--trace", self.directory / "no" / "where")
 
     def test_a_run_like_a_trace(self):
