@@ -17,10 +17,6 @@ constexpr std::size_t kInFlightMax = 65'536;
 
 bool aligned(std::uint64_t value) { return value % io::kSectorBytes == 0; }
 
-bool changes_a_name(io::DiskVerb verb) {
-  return verb == io::DiskVerb::create || verb == io::DiskVerb::remove || verb == io::DiskVerb::rename;
-}
-
 bool uses_a_handle(io::DiskVerb verb) {
   return verb == io::DiskVerb::read || verb == io::DiskVerb::write || verb == io::DiskVerb::sync ||
          verb == io::DiskVerb::close;

@@ -71,12 +71,14 @@ struct RequestFault {
   bool again = false;
 };
 
-constexpr bool changes_something(io::DiskVerb verb) {
-  return verb == io::DiskVerb::create || verb == io::DiskVerb::remove || verb == io::DiskVerb::write ||
-         verb == io::DiskVerb::sync || verb == io::DiskVerb::sync_directory || verb == io::DiskVerb::rename;
+constexpr bool changes_a_name(io::DiskVerb verb) {
+  return verb == io::DiskVerb::create || verb == io::DiskVerb::remove || verb == io::DiskVerb::rename;
 }
 constexpr bool is_sync(io::DiskVerb verb) {
   return verb == io::DiskVerb::sync || verb == io::DiskVerb::sync_directory;
+}
+constexpr bool changes_something(io::DiskVerb verb) {
+  return verb == io::DiskVerb::write || is_sync(verb) || changes_a_name(verb);
 }
 
 // One sector of a file.

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "io/ports/checksum.h"
+#include "sim/disk.h"
 
 namespace reel::sim {
 namespace {
@@ -30,7 +31,7 @@ std::uint64_t DiskSites::site_of(const io::DiskRequest& request, std::uint32_t l
   const bool is_of_a_header = io::moves_bytes(verb) && request.offset == 0;
   const std::uint64_t step = 2 * (1 + static_cast<std::uint64_t>(verb)) + (is_of_a_header ? 1 : 0);
   if (verb == list || verb == sync_directory) return directory_.follow(step);
-  if (verb == create || verb == remove || verb == rename) {
+  if (changes_a_name(verb)) {
     directory_ = {.kind = kind_of_file(request.name)};
     const std::uint64_t site = directory_.follow(step);
     if (verb != create) return site;

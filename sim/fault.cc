@@ -262,13 +262,18 @@ DiskCrash Faults::disk_crash(io::NodeId node, const FaultProgram& program, std::
   return crash;
 }
 
-void Faults::crash(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
-  if (!ledger_.grant({node, LossClass::down, program.kind})) return;
+CrashOrder Faults::crash_order(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
   CrashOrder order;
   order.cause = program.kind;
   order.restart_after = length_of(program, strike, 0);
   order.disk = disk_crash(node, program, strike);
   if (order.disk.loss && !ledger_.grant({node, LossClass::crash_loss, program.kind})) order.disk.loss = false;
+  return order;
+}
+
+void Faults::crash(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
+  if (!ledger_.grant({node, LossClass::down, program.kind})) return;
+  CrashOrder order = crash_order(program, strike, node);
   if (program.kind == FaultKind::node_crash_loop) {
     const ChoiceKey loops{Choice::fault_target, place_of(program, 3), 0, strike};
     order.loops = static_cast<std::uint32_t>(

@@ -188,6 +188,7 @@ class Faults {
   void strike(std::size_t index, bool goes_on);
   void carry_out(const FaultProgram& program, std::uint64_t strike);
   void strike_nodes(const FaultProgram& program, std::uint64_t strike);
+  CrashOrder crash_order(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void crash(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void restart_all(const FaultProgram& program, std::uint64_t strike);
   void pause(const FaultProgram& program, std::uint64_t strike, io::NodeId node);

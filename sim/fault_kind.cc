@@ -139,6 +139,11 @@ bool is_disk_state(FaultKind kind) {
          kind == FaultKind::disk_full || kind == FaultKind::disk_read_only;
 }
 
+bool is_of_a_crash(FaultKind kind) {
+  return kind == FaultKind::disk_crash_loss || kind == FaultKind::disk_crash_torn ||
+         kind == FaultKind::disk_crash_durable;
+}
+
 bool stops_nodes(FaultKind kind) {
   return (kind >= FaultKind::disk_rot && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind) ||
          kind == FaultKind::node_upgrade;

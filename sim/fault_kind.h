@@ -101,6 +101,8 @@ inline constexpr std::size_t kFaultKinds = 61;
 [[nodiscard]] bool strikes(FaultKind kind);
 // A state of a disk as long as it lasts.
 [[nodiscard]] bool is_disk_state(FaultKind kind);
+// What a crash does to a disk: nothing without one.
+[[nodiscard]] bool is_of_a_crash(FaultKind kind);
 // A clock that is wrong as long as it lasts.
 [[nodiscard]] bool is_clock_state(FaultKind kind);
 // Whoever meets it stops, for a while or for good.

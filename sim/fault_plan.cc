@@ -388,13 +388,10 @@ void PlanDraw::await(FaultProgram& program, std::uint32_t number) {
 
 // In a whole storm little gets as far as a rare site. What a crash does to a disk stays in any case.
 void PlanDraw::thin_out(FaultSet& on) {
-  using enum FaultKind;
   constexpr std::uint32_t kKeptPermille = 300;
   for (std::uint32_t i = 0; i < kFaultKinds; ++i) {
     const auto kind = static_cast<FaultKind>(i);
-    const bool is_of_a_crash =
-        kind == disk_crash_loss || kind == disk_crash_torn || kind == disk_crash_durable;
-    on[i] = is_of_a_crash ? options_.allowed[i] : on[i] && permille(0x300 + i, kKeptPermille);
+    on[i] = is_of_a_crash(kind) ? options_.allowed[i] : on[i] && permille(0x300 + i, kKeptPermille);
   }
 }
 

@@ -81,6 +81,7 @@ io::Duration Faults::delay_of(const FaultProgram& program, std::uint64_t strike)
 
 ParcelFault Faults::sent(io::NodeId from, const io::Parcel& parcel) {
   ParcelFault fault;
+  if (healed_) return fault;
   const std::uint64_t site = mischief_ == nullptr ? 0 : mischief_->kind_of(parcel);
   for (const std::size_t index : programs_at(Sites::parcels)) {
     const FaultProgram& program = programs_[index];
@@ -138,13 +139,12 @@ bool Faults::fail_request(FaultKind kind, io::NodeId node, const io::DiskRequest
 void Faults::crash_at_request(const FaultProgram& program, std::uint64_t strike, io::NodeId node,
                               bool is_heir) {
   if (!ledger_.grant({node, LossClass::down, program.kind})) return;
-  CrashOrder order{disk_crash(node, program, strike), length_of(program, strike, 0), program.kind};
+  CrashOrder order = crash_order(program, strike, node);
   const ChoiceKey key{Choice::fault_target, place_of(program, 14), 0, strike};
   if (!is_heir && world_.decisions().one_in(key, 3)) order.disk.power = false;
   // Else nine of ten new files would be gone or cut short, and nobody would look at what is in them.
   order.disk.data_only =
       world_.decisions().one_in({Choice::fault_target, place_of(program, 15), 0, strike}, 2);
-  if (order.disk.loss && !ledger_.grant({node, LossClass::crash_loss, program.kind})) order.disk.loss = false;
   world_.crash_on_disk(node, 0, order);
 }
 

@@ -537,8 +537,8 @@ const char* obstacle_to(sim::FaultKind kind, const SimulationOptions& options) {
   if (!allowed(kind)) return "--faults does not name it";
   if (options.mode == Mode::bounded && sim::only_unbounded(kind))
     return "a bounded run never has it: give --mode unbounded";
-  const bool is_of_a_crash = kind == disk_crash_loss || kind == disk_crash_torn || kind == disk_crash_durable;
-  if (is_of_a_crash && !allowed(node_crash) && !allowed(node_crash_loop) && !allowed(node_restart_all))
+  if (sim::is_of_a_crash(kind) && !allowed(node_crash) && !allowed(node_crash_loop) &&
+      !allowed(node_restart_all))
     return "it needs a crash: add node.crash";
   if (kind == net_corrupt && options.wire == Wire::values) return "it needs bytes: give another --wire";
   if (options.nodes && *options.nodes < sim::nodes_needed_by(kind)) return "it needs more --nodes";
