@@ -1,6 +1,7 @@
 #include "model/consensus_oracle.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "io/ports/assert.h"
@@ -259,10 +260,8 @@ ConsensusOracle::Finding ConsensusOracle::check_quorum_remembers(const Group& gr
   std::size_t acknowledged = 0;
   const Index committed = record.committed;
   for (Slot voter = 0; voter < voters_ && voter < group.replicas.size(); ++voter) {
-    const Replica& replica = group.replicas[voter];
     voted += record.votes[voter] == record.leader ? 1 : 0;
-    const bool forgot = (record.forgot >> voter & 1u) != 0;
-    acknowledged += !forgot && replica.acknowledged(committed, group.committed[committed.value]) ? 1 : 0;
+    acknowledged += (record.quorum & ~record.forgot) >> voter & 1;
   }
   if (voted < majority()) {
     return violation("hard-state", "node ", nodes_[slot], " forgot its vote in term ", term, ": only ", voted,
@@ -463,11 +462,11 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
 ConsensusOracle::Finding ConsensusOracle::raise_commit(Group& group, Slot slot, Index index) {
   const Replica& leader = group.replicas[slot];
   const Term term = leader.log[index.value];
-  std::size_t durable = 0;
+  std::uint16_t quorum = 0;
   for (Slot voter = 0; voter < voters_ && voter < group.replicas.size(); ++voter) {
-    const Replica& replica = group.replicas[voter];
-    durable += replica.acknowledged(index, term) ? 1 : 0;
+    if (group.replicas[voter].acknowledged(index, term)) quorum |= static_cast<std::uint16_t>(1u << voter);
   }
+  const auto durable = static_cast<std::size_t>(std::popcount(quorum));
   if (durable < majority()) {
     return violation("commit-quorum", "node ", nodes_[slot], " commits up to ", index, " of term ", term,
                      ", but only ", durable, " of ", voters_, " voters hold it durably");
@@ -483,6 +482,7 @@ ConsensusOracle::Finding ConsensusOracle::raise_commit(Group& group, Slot slot, 
   const auto to = leader.log.begin() + static_cast<std::ptrdiff_t>(index.value + 1);
   group.committed.insert(group.committed.end(), from, to);
   group.terms[term.value].committed = index;
+  group.terms[term.value].quorum = quorum;
   group.commit_term = std::max(group.commit_term, term);
   return check_later_leaders(group, term, index);
 }

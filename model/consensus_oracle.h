@@ -88,6 +88,7 @@ class ConsensusOracle {
     std::array<std::uint8_t, kVotersMax>
         votes{};               // by voter: 1 + slot of the candidate; 0: none or forgotten
     std::uint16_t forgot = 0;  // by voter: restarted with an older term
+    std::uint16_t quorum = 0;  // by voter: held `committed` durably when it was committed
     Index committed;           // the highest index that a leader of this term committed
   };
   struct Applied {

@@ -64,6 +64,7 @@ class Cluster {
                                         {}});
   }
   void crash(NodeId node) { oracle_.crashed(node); }
+  void may_forget(NodeId node) { oracle_.forgot(node); }
   std::string tell(NodeId node, const node::Note& note) {
     const auto violation = oracle_.observe(node, lives_[node.value], note);
     if (violation) {
@@ -613,6 +614,28 @@ TEST(ConsensusOracle, AnAcknowledgerForgetsTheTerm) {
   EXPECT_EQ(cluster.commit(kA, 1), "");
   cluster.crash(kC);
   EXPECT_EQ(cluster.boot(kC, 2, {Term{2}, Index{1}}, 1, kA), "hard-state");
+}
+
+TEST(ConsensusOracle, AQuorumIsThoseWhoHeldTheEntryWhenItWasCommitted) {
+  // Who got the entry later could stand in for one that broke its promise, or be blamed when that one was allowed to forget.
+  const auto commit_without_c = [](Cluster& cluster, NodeId voter) {
+    EXPECT_EQ(cluster.state(kB, 1), "");
+    EXPECT_EQ(cluster.state(kC, 1), "");
+    EXPECT_EQ(cluster.elect(kA, 1, {kA, voter}), "");
+    EXPECT_EQ(cluster.replicate({kA, kB}, entry(1, 1)), "");
+    EXPECT_EQ(cluster.commit(kA, 1), "");
+    EXPECT_EQ(cluster.replicate({kC}, entry(1, 1)), "");
+    cluster.crash(kB);
+  };
+  Cluster broken;
+  commit_without_c(broken, kC);
+  EXPECT_EQ(broken.boot(kB, 2, entry(1, 1).id()), "hard-state");
+  Cluster allowed;
+  commit_without_c(allowed, kB);
+  allowed.may_forget(kB);
+  EXPECT_EQ(allowed.boot(kB, 2), "");
+  allowed.crash(kC);
+  EXPECT_EQ(allowed.boot(kC, 2, entry(1, 1).id()), "");
 }
 
 TEST(ConsensusOracle, AHardStateThatNeverWas) {
