@@ -82,7 +82,8 @@ std::span<const char* const> Signs::after(const raft::Core& core, const raft::Ou
   for (const raft::Effect& effect : effects) {
     if (const auto* append = std::get_if<raft::AppendToLog>(&effect)) {
       // A leader cuts nothing but what it cannot read and nobody can have committed.
-      if (append->truncate_from) add(core.role() == Role::leader ? "raft.ruled_out" : "raft.truncated");
+      const bool led = core.role() == Role::leader || quorum_timeout_;
+      if (append->truncate_from) add(led ? "raft.ruled_out" : "raft.truncated");
     }
   }
   return {signs_.data(), count_};

@@ -10,12 +10,12 @@ namespace reel::testing {
 namespace {
 
 // The node has applied transactions that it had no room to pack, and the others have dropped them; then one of them rots there.
-void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t node) {
+void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t node, std::uint64_t others = 2) {
   commit(client, "first");
   cluster.fill_disk(node);
   for (std::uint64_t i = 1; i < 120; ++i) commit(client, noise(i));
   ASSERT_TRUE(client.drop_before(60));
-  wait_for(client, [&] { return cluster.seen("node.drops_history") >= 2; });
+  wait_for(client, [&] { return cluster.seen("node.drops_history") >= others; });
   ASSERT_EQ(cluster.log_begins(node), 1u);
   ASSERT_GT(cluster.rot(node, noise(5).substr(100, 20)), 0u);
   cluster.fill_disk(node, false);
@@ -61,6 +61,28 @@ TEST(Scenarios, WhoCannotEndASegmentCatchesUpAllTheSame) {
       cluster.heal();
       expect_agreement(cluster, client, 3);
       EXPECT_GT(cluster.seen("group.compaction_given_up"), 0u);
+    });
+  });
+}
+
+// The longest log wins each election. It could neither get past a dropped entry, nor send an end that it could not read.
+TEST(Scenarios, ALogThatIsDamagedAtBothEndsLetsAnotherOneLead) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .nodes = 2, .segment_bytes = 8192, .cache_bytes = 1});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t node = next_leader(cluster, client);
+      rot_what_others_dropped(cluster, client, node, 1);
+      cluster.fill_disk(node);  // no room for a snapshot
+      ASSERT_EQ(cluster.leader(), node);
+      cluster.crash(3 - node);
+      ASSERT_FALSE(client.append({.data = noise(200)}, 0, io::milliseconds(100)));
+      cluster.crash(node);
+      ASSERT_GT(cluster.rot(node, noise(200).substr(100, 20)), 0u);
+      for (const std::uint32_t each : {1, 2}) cluster.restart(each);
+      client.sleep(kSoon);
+      EXPECT_EQ(cluster.seen("raft.ruled_out"), 1u);
+      EXPECT_EQ(cluster.leader(), 3 - node);
+      commit(client, "last");
     });
   });
 }

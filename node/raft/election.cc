@@ -182,7 +182,8 @@ void Core::on_quorum_timeout(Output& out) {
   // Nobody brings what is damaged, and too few know that it never was: perhaps another one leads better. Alone, there is
   // nobody to make room for.
   if (resolving_checked_ && !is_alone()) return become_follower(term(), {}, out);
-  if (resolving_) prepare_to_make_room();
+  if (resolving_) prepare_to_make_room(out);
+  if (role_ != Role::leader) return;
   for (auto& [node, peer] : progress_) peer.recently_active = false;
   if (transfer_checked_ || REEL_BUGGIFY(options_.rare, "raft.transfer_given_up", term().value, round_))
     transfer_target_ = {};

@@ -35,10 +35,7 @@ std::optional<std::string> check_peers(const Core& core) {
                                    : std::optional<std::string>("a follower keeps progress of others");
   }
   NodeId before;
-  Index uncertain;  // the first entry that may still be cut
-  for (auto fault = core.faults().rbegin(); fault != core.faults().rend(); ++fault) {
-    if (fault->index > core.commit()) uncertain = fault->index;
-  }
+  const Fault* uncertain = core.first_uncertain();
   for (const auto& [node, peer] : core.progress()) {
     if (node <= before) return "progress is not in order";
     before = node;
@@ -48,7 +45,7 @@ std::optional<std::string> check_peers(const Core& core) {
     if (peer.match > core.last_index()) return "match is above the log";
     if (peer.next > core.last_index() + 1) return "next is beyond the log";
     if (peer.next < core.first_index()) return "next is what the log has no more";
-    if (core.resolving() && uncertain > Index() && peer.match >= uncertain)
+    if (core.resolving() && uncertain != nullptr && peer.match >= uncertain->index)
       return "a peer acknowledged what may still be cut";
     if (peer.round > core.round()) return "a peer answered a round that never was";
     if (peer.inflight.size() > core.options().inflight_messages_max)

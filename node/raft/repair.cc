@@ -4,7 +4,7 @@
 // A new leader resolves the lowest damaged entry first. Whoever has it brings it (the host fetches; Repaired says so); or
 // enough voters, bound to this term, never held it, and then it and all behind it are cut; or it waits for more answers,
 // and makes room after a while. Whoever has it behind a snapshot can bring no body, and knows that it was committed: then the
-// host fetches the snapshot. Only when nothing is damaged any more it writes the first entry of its term, which
+// host fetches the snapshot. Only when nothing can be cut any more it writes the first entry of its term, which
 // takes the place of what was cut: so no (index, term) is ever made twice.
 #include <algorithm>
 
@@ -87,7 +87,7 @@ void Core::note_answers(NodeId from, const PeerMessage& message, const VoteReply
       return std::pair(a.index, a.node) < std::pair(b.index, b.node);
     });
     if (at != said_.end() && at->index == said.index && at->node == from) {
-      *at = said;
+      if (at->holding != Holding::covered) *at = said;  // committed for good
     } else {
       said_.insert(at, said);
     }
@@ -136,17 +136,32 @@ void Core::resolve(Output& out) {
   if (lowest.index > commit_ && is_ruled_out(lowest)) begin_term(lowest.index, out);
 }
 
-// Rule: nothing is sent that may still be cut. Once that is over it does not begin again: new damage there ends the leadership.
-bool Core::withholds_its_log() const {
-  return resolving_ && (!resolving_checked_ || (!faults_.empty() && faults_.back().index > commit_));
+const Fault* Core::first_uncertain() const {
+  const auto found = std::ranges::find_if(faults_, [this](const Fault& fault) {
+    return fault.index > commit_ && who_said(fault.index, Holding::covered) == NodeId();
+  });
+  return found == faults_.end() ? nullptr : &*found;
 }
 
-// Nobody else can win while this log is the longest, so they are given its end first, from the next heartbeat on.
-void Core::prepare_to_make_room() {
+// Rule: nothing is sent that may still be cut. Once that is over it does not begin again: new damage there ends the leadership.
+bool Core::withholds_its_log() const {
+  return resolving_ && (!resolving_checked_ || first_uncertain() != nullptr);
+}
+
+// Nobody else can win while this log is the longest, so they are given its end first, from the next heartbeat on. An end that
+// is damaged too can be given to nobody; if it is ruled out, it goes out of turn, and that is all that this term does.
+void Core::prepare_to_make_room(Output& out) {
   REEL_ASSERT(role_ == Role::leader && resolving_);
   resolving_checked_ = true;
-  if (withholds_its_log()) return;
-  for (auto& [node, peer] : progress_) probe(peer, last_index() + 1);
+  const Fault* uncertain = first_uncertain();
+  const bool cuts = uncertain != nullptr && !is_alone() && holder_of(uncertain->index) == NodeId() &&
+                    is_ruled_out(*uncertain);
+  if (uncertain != nullptr && !cuts) return;
+  const Index end = cuts ? uncertain->index : last_index() + 1;
+  for (auto& [node, peer] : progress_) probe(peer, end);
+  if (!cuts) return;
+  begin_term(end, out);
+  become_follower(term(), {}, out);
 }
 
 // What one can bring as a body no more, it has in a snapshot.
@@ -158,7 +173,7 @@ void Core::receive(NodeId from, const PeerMessage&, const FetchRequest& request,
 
 // An entry of the own term commits everything before it (Raft §8).
 void Core::begin_term(std::optional<Index> cut, Output& out) {
-  REEL_ASSERT(cut ? *cut == faults_.front().index && *cut > commit_ : faults_.empty());
+  REEL_ASSERT(cut ? fault_at(*cut) != nullptr && *cut > commit_ : faults_.empty());
   resolving_ = false;
   resolving_checked_ = false;
   said_.clear();
