@@ -37,7 +37,7 @@ std::uint64_t DiskSites::site_of(const io::DiskRequest& request, std::uint32_t l
     if (verb != create) return site;
   }
   Trail& file = files_[request.file];
-  if (verb == create || verb == open) file = {.kind = kind_of_file(request.name)};
+  if (verb == create || verb == open) file = {.name = request.name, .kind = kind_of_file(request.name)};
   const std::uint64_t site = file.follow(step);
   if (verb == close) files_.erase(request.file);
   return site;

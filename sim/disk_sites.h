@@ -7,6 +7,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <string>
 
 #include "io/ports/disk.h"
 
@@ -16,9 +17,12 @@ class DiskSites {
  public:
   // Every request of one machine, in their order. Memory: an entry for each file that is open.
   [[nodiscard]] std::uint64_t site_of(const io::DiskRequest& request, std::uint32_t life);
+  // Under which it was opened. Requires that the last request was about this file, and did not close it.
+  [[nodiscard]] const std::string& name_of(io::FileId file) const { return files_.at(file).name; }
 
  private:
   struct Trail {
+    std::string name{};
     std::uint64_t kind = 0;                // of the file
     std::array<std::uint64_t, 3> steps{};  // the latest first; one that is repeated counts once
     std::uint64_t follow(std::uint64_t step);

@@ -226,6 +226,8 @@ class Faults {
   void fail_once(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   bool strikes_disk(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void strike_sector(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
+  void strike_among(const FaultProgram& program, std::uint64_t strike, io::NodeId node,
+                    const DiskSector& first, std::uint64_t sectors);
   bool damage(const FaultProgram& program, io::NodeId node, const DiskItem& item, const DiskSector& sector,
               std::span<const DiskItem> items, std::uint64_t draw);
   void rot_quorum(const FaultProgram& program, std::uint64_t strike);

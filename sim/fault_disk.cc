@@ -97,6 +97,25 @@ void Faults::strike_sector(const FaultProgram& program, std::uint64_t strike, io
   }
 }
 
+// One of these sectors. Mostly only if it holds content: after other damage a node is lost, and gets no more.
+void Faults::strike_among(const FaultProgram& program, std::uint64_t strike, io::NodeId node,
+                          const DiskSector& first, std::uint64_t sectors) {
+  if (disk_is_spoken_for(node)) return;
+  const bool anything = world_.decisions().one_in({Choice::fault_target, place_of(program, 7), 0, strike}, 3);
+  const std::uint64_t end = first.page + sectors;
+  std::vector<DiskItem> items = items_of(node);
+  std::erase_if(items, [&](const DiskItem& item) {
+    return !(item.bulk || anything) || item.file != first.file || item.first_sector >= end ||
+           item.first_sector + item.sectors <= first.page;
+  });
+  if (items.empty()) return;
+  const ChoiceKey key{Choice::fault_target, place_of(program, 6), 0, strike};
+  const DiskItem& item = items[world_.decisions().below(key, items.size())];
+  const DiskSector sector{item.file, std::max(item.first_sector, first.page)};
+  if (world_.disk(node).settled(sector) && !damage(program, node, item, sector, items, strike))
+    world_.counters().downgrade(program.kind);
+}
+
 // False if the ledger refuses, or the fault cannot be done to this item.
 bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem& item,
                     const DiskSector& sector, std::span<const DiskItem> items, std::uint64_t draw) {

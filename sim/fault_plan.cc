@@ -116,7 +116,8 @@ constexpr AtSites kAtSites[] = {
     {Sites::marks, FaultKind::node_crash, 200},      {Sites::marks, FaultKind::node_restart_all, 100},
     {Sites::marks, FaultKind::node_pause, 200},      {Sites::marks, FaultKind::disk_rot, 150},
     {Sites::marks, FaultKind::admin_transfer, 150},  {Sites::marks, FaultKind::admin_snapshot, 200},
-    {Sites::marks, FaultKind::admin_truncate, 150},
+    {Sites::marks, FaultKind::admin_truncate, 150},  {Sites::requests, FaultKind::disk_rot, 300},
+    {Sites::requests, FaultKind::disk_latent, 100},
 };
 
 std::uint32_t PlanDraw::programs_of(FaultKind kind) {

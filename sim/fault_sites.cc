@@ -11,7 +11,12 @@ namespace {
 // A process that builds on what a killed one has left in the cache does so for a dozen requests or two.
 constexpr std::uint32_t kOddsOfAnHeirMax = 6;
 
+bool spoils_what_is_read(FaultKind kind) {
+  return kind == FaultKind::disk_rot || kind == FaultKind::disk_latent;
+}
+
 bool can_meet(FaultKind kind, io::DiskVerb verb) {
+  if (spoils_what_is_read(kind)) return verb == io::DiskVerb::read;
   if (kind == FaultKind::node_crash) return changes_something(verb);
   if (kind == FaultKind::disk_sync_error) return is_sync(verb);
   return kind != FaultKind::disk_eio || (!is_sync(verb) && verb != io::DiskVerb::close);
@@ -29,7 +34,7 @@ bool can_strike_at(Sites sites, FaultKind kind) {
     return kind == FaultKind::net_drop || kind == FaultKind::net_reorder || kind == FaultKind::net_duplicate;
   if (sites == Sites::requests) {
     return kind == FaultKind::node_crash || kind == FaultKind::disk_stall || kind == FaultKind::disk_eio ||
-           kind == FaultKind::disk_sync_error;
+           kind == FaultKind::disk_sync_error || spoils_what_is_read(kind);
   }
   return sites == Sites::none || (strikes(kind) && !makes_forget(kind) && !strikes_clients(kind));
 }
@@ -107,6 +112,14 @@ RequestFault Faults::asked(io::NodeId node, const io::DiskRequest& request) {
     const std::uint32_t odds = is_heir && crashes ? std::min(program.odds, kOddsOfAnHeirMax) : program.odds;
     const auto strike = passes(index, node, is_heir ? ~site : site, odds);
     if (!strike) continue;
+    if (spoils_what_is_read(program.kind)) {
+      const DiskSector first{disk_sites_[node].name_of(request.file), request.offset / io::kSectorBytes};
+      world_.at(world_.time(),
+                [this, index, strike, node, first, sectors = request.length / io::kSectorBytes] {
+                  if (states_[index].active) strike_among(programs_[index], *strike, node, first, sectors);
+                });
+      continue;
+    }
     if (crashes) {
       crash_at_request(program, *strike, node, is_heir);
     } else if (program.kind == FaultKind::disk_stall) {

@@ -45,7 +45,8 @@ struct Routine {
       const bool is_rare = ++steps == kSteps / 2;
       faults.mark(is_rare ? "rare" : "usual", kBusy);
       ports.network.send(io::NodeId(2), text_parcel(is_rare ? "rare" : "usual"));
-      ports.disk.submit(is_rare ? request_of(create, "made") : request_of(usual, "absent"));
+      const io::DiskRequest request = later && steps > 1 ? *later : request_of(usual, "usual");
+      ports.disk.submit(is_rare ? request_of(create, "made") : request);
       if (steps < kSteps) busy.start(ports);
     };
     add_script(world, 1, busy, did);
@@ -68,6 +69,7 @@ struct Routine {
   Heard did, heard;
   KindsByLength kinds;
   io::DiskVerb usual = remove;
+  std::optional<io::DiskRequest> later;  // in place of that, from the second step on
   std::uint32_t steps = 0;
   World world;
   Ledger ledger{LedgerMode::bounded};
@@ -110,6 +112,24 @@ TEST(FaultSites, TheSameReadFailsAgainOnlyWhereTheLedgerAllowsDamage) {
     EXPECT_EQ(routine.did.count("disk open I/O error") == 1, is_alone);
     EXPECT_NE(routine.ledger.lost(kBusy), is_alone);
     EXPECT_NE(routine.world.disk(kBusy).ever(FaultKind::disk_latent), is_alone);
+  }
+}
+
+TEST(FaultSites, WhatIsBeingReadRotsIfTheLedgerAllowsIt) {
+  // Rot could hit a sector that nobody looks at, or come behind the read, or take the only copy.
+  for (const bool is_alone : {true, false}) {
+    Routine routine(1, "disk.rot requests=1");
+    if (is_alone) routine.ledger.describe(1, 0, {kBusy});
+    Disk& disk = routine.world.disk(kBusy);
+    const std::vector<std::byte> content(50 * io::kSectorBytes, std::byte{1});
+    disk.install("usual", content);
+    routine.usual = open;
+    routine.later = request_of(read);
+    routine.later->offset = 7 * io::kSectorBytes;
+    routine.later->length = io::kSectorBytes;
+    (void)routine.world.run_while([&] { return routine.did.count("disk read") == 0; }, io::kNever);
+    const auto differs = std::ranges::mismatch(content, disk.durable("usual").value()).in1;
+    EXPECT_EQ(static_cast<std::size_t>(differs - content.begin()) / io::kSectorBytes, is_alone ? 50u : 7u);
   }
 }
 
