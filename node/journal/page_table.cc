@@ -18,6 +18,10 @@ constexpr std::uint64_t kPagesMax = 4096;
 // Version 1 has zeros where this has the tag of a term, and is read alike.
 constexpr std::uint32_t kManifestVersion = 2;
 
+std::pair<std::uint64_t, Incarnation> rank_of(const Page& page) {
+  return {page.generation, page.stamp.incarnation};
+}
+
 }  // namespace
 
 void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out) {
@@ -229,25 +233,26 @@ void PageTable::choose(node::DiskQueue& out) {
     for (std::size_t region = 0; region < kPageSectors; ++region) four[region] = &copies_[region * pages + i];
     const Page* newest = nullptr;
     for (const Copy* copy : four) {
-      if (copy->page && (newest == nullptr || copy->page->generation > newest->generation))
-        newest = &*copy->page;
+      if (copy->page && (newest == nullptr || rank_of(*copy->page) > rank_of(*newest))) newest = &*copy->page;
     }
     // A generation whose copies cannot be read at all may be the newest one: nothing is torn by a device
     // error.
+    const bool unread = std::ranges::any_of(four, &Copy::device_error);
     const auto hidden = [](const Copy* a, const Copy* b) {
       return !a->page && !b->page && (a->device_error || b->device_error);
     };
     if (newest == nullptr || hidden(four[0], four[1]) || hidden(four[2], four[3])) {
-      const char* const first = std::ranges::any_of(four, &Copy::device_error) ? kDeviceFirst : "";
+      const char* const first = unread ? kDeviceFirst : "";
       return refuse({Code::unreadable,
                      name_ + ": page " + std::to_string(i) + " has no readable copy; " + first + kMakeAnew});
     }
-    const auto same = [&](const Copy* copy) {
-      return copy->page && copy->page->generation == newest->generation;
-    };
-    const auto whole = std::count_if(four.begin(), four.end(), same);
+    std::size_t whole = 0;
     for (const Copy* copy : four) {
-      if (same(copy) && copy->page->content != newest->content) {
+      if (!copy->page || rank_of(*copy->page) != rank_of(*newest)) continue;
+      if (copy->page->content == newest->content) {
+        ++whole;
+      } else if (kind_ !=
+                 PageKind::superblock) {  // a boot copies that forward before it has a life of its own
         return fail_recovery(Code::inconsistent, "page " + std::to_string(i) + " has two copies that differ");
       }
     }
@@ -256,7 +261,7 @@ void PageTable::choose(node::DiskQueue& out) {
     stamp_.node = newest->stamp.node;
     if (stamp_.incarnation.value == 0 || kind_ == PageKind::superblock)
       stamp_.incarnation = newest->stamp.incarnation;
-    if (whole < 2) next_changed_.insert(i);
+    if (whole < 2 || unread) next_changed_.insert(i);
   }
   copies_ = std::vector<Copy>();
   // What was read may have come from a cache: it counts when it is synced, changed or not. Only then may the generation before it

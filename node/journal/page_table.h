@@ -8,7 +8,9 @@
 // is done. The page's layout is drawn in FORMAT.md.
 //
 // A read can go wrong, too, and hide the only whole copy of the newest generation until the next boot. So what does not look as
-// a completed round leaves it is read again, alone, before it is believed.
+// a completed round leaves it is read again, alone, before it is believed. A copy that stays unreadable may be half of a round that
+// never ended: the boot writes the next generation, so that it cannot come back. If that round ends half way too, two copies of one
+// generation differ. Neither was acknowledged; that of the later life counts.
 //
 // While the table is open its content is in memory: copies that rot meanwhile are written anew by verify(), all four of a page if
 // need be. A boot that found only the older generation whole would forget what the newer one had promised.

@@ -136,6 +136,34 @@ TEST(HardStateTable, APowerLossInTheBootAfterAKillKeepsWhatWasSaved) {
   }
 }
 
+// Could half a save that one boot cannot read come back later, or be taken for damage beside half of that boot's own?
+TEST(HardStateTable, HalfASaveThatWasUnreadableStaysUndone) {
+  for (const bool stops : {false, true}) {
+    TestDisk disk(formatted(small_options()));
+    node::DiskQueue queue;
+    auto table = open_states(disk, queue, 1);
+    for (const std::uint64_t term : {4u, 5u, 6u}) {
+      run_to_end(*table, disk, queue);
+      table->save(GroupId(1), {Term(term), NodeId(2)});
+      table->pump(queue);
+    }
+    disk.take(queue);
+    const std::uint64_t half = disk.request(0).offset;
+    (void)disk.finish(0);
+    disk.kill();
+    disk.fault = [&](const io::DiskRequest& request) {
+      const bool meets = request.offset <= half && half < request.offset + request.length;
+      return meets && (stops || request.verb == io::DiskVerb::read) ? io::DiskStatus::io_error
+                                                                    : io::DiskStatus::ok;
+    };
+    EXPECT_EQ(open_states(disk, queue, 2)->error().has_value(), stops);
+    disk.fault = {};
+    table = open_states(disk, queue, 3);
+    ASSERT_FALSE(table->error().has_value()) << table->error()->text;
+    EXPECT_EQ(table->get(GroupId(1)).term, Term(5));
+  }
+}
+
 // Could a node whose directory was made anew take itself for a new one, in groups that it has not heard of yet either?
 TEST(HardStateTable, ALostPastIsRemembered) {
   TestDisk disk;
