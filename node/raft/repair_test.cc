@@ -450,6 +450,24 @@ TEST(Repair, ALoneNodeDecidesForItself) {
   EXPECT_SOUND(network);
 }
 
+TEST(Repair, AnAnswerAboutWhatIsCommittedCountsWhileMoreOfItRots) {
+  // Followers that confirm where they were asked could be taken for liars, and so for silent.
+  TestNetwork network(3);
+  commit_some(network, 2);
+  const Index commit = network.core(kA).commit();
+  network.crash(kA);
+  ASSERT_TRUE(network.rot(kA, Index(3)));
+  network.node(kA).disk.commit = commit;
+  network.lose = is_fetch;
+  network.restart(kA);
+  ASSERT_TRUE(elect_damaged(network, kA));
+  ASSERT_TRUE(network.rot(kA, Index(2)));
+  network.heartbeat(kA);
+  ASSERT_TRUE(network.core(kA).resolving());
+  EXPECT_EQ(network.core(kA).counters().impossible, 0u);
+  EXPECT_SOUND(network);
+}
+
 TEST(Repair, WhoCannotLeadGivesTheEndOfItsLogToWhoCan) {
   // The longest log wins each election. If nobody brings a committed entry of it, it could keep all others from leading for ever.
   TestNetwork network(3);

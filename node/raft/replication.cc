@@ -152,7 +152,8 @@ void Core::receive(NodeId from, const PeerMessage& message, const AppendReply& r
   }
   const Index about = reply.accepted ? reply.match : reply.rejected;
   // What is being resolved was sent to nobody, and may be cut.
-  const bool unsent = reply.accepted && withholds_its_log() && is_damaged_up_to(about);
+  const Fault* uncertain = resolving_ ? first_uncertain() : nullptr;
+  const bool unsent = reply.accepted && uncertain != nullptr && uncertain->index <= about;
   if (reply.round > round_ || about > last_index() || (!reply.accepted && about == Index()) || unsent) {
     ++counters_.impossible;
     return;
