@@ -66,20 +66,25 @@ class Copy:
             raise Failure(f"the patch no longer applies ({done.stderr.strip().splitlines()[0]}): write it anew")
 
     def program(self, name, no_assertions):
+        return self.programs([name], no_assertions)[0]
+
+    def programs(self, names, no_assertions):
         """Built as the copy is now."""
-        return self.build(name, "bare" if no_assertions else "release", "--preset", "release", "-DREEL_REAL=OFF",
+        return self.build(names, "bare" if no_assertions else "release", "--preset", "release", "-DREEL_REAL=OFF",
                           f"-DREEL_NO_NODE_ASSERTIONS={'ON' if no_assertions else 'OFF'}", f"-DCMAKE_PROJECT_INCLUDE={self.apart}")
 
     def fuzzer(self, name):
-        return self.build(f"fuzz_{name}", "asan", "--preset", "asan", "-DREEL_TESTS=OFF")
+        return self.build([f"fuzz_{name}"], "asan", "--preset", "asan", "-DREEL_TESTS=OFF")[0]
 
-    def build(self, name, kind, *settings):
+    def build(self, names, kind, *settings):
+        if not names:
+            return []
         directory = self.scratch / kind
         if kind not in self.configured:
             self.build_step("cmake", *settings, "-B", directory)
             self.configured.add(kind)
-        self.build_step("ninja", "-C", directory, name)
-        return next(path for path in directory.rglob(name) if path.is_file() and os.access(path, os.X_OK))
+        self.build_step("ninja", "-C", directory, *names)
+        return [next(path for path in directory.rglob(name) if path.is_file() and os.access(path, os.X_OK)) for name in names]
 
     def build_step(self, *command):
         # A hunt in another copy may be bounded in seconds: it goes first.
