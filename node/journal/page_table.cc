@@ -235,9 +235,9 @@ void PageTable::choose(node::DiskQueue& out) {
     for (const Copy* copy : four) {
       if (copy->page && (newest == nullptr || rank_of(*copy->page) > rank_of(*newest))) newest = &*copy->page;
     }
+    const bool unread = std::ranges::any_of(four, &Copy::device_error);
     // A generation whose copies cannot be read at all may be the newest one: nothing is torn by a device
     // error.
-    const bool unread = std::ranges::any_of(four, &Copy::device_error);
     const auto hidden = [](const Copy* a, const Copy* b) {
       return !a->page && !b->page && (a->device_error || b->device_error);
     };
@@ -246,13 +246,13 @@ void PageTable::choose(node::DiskQueue& out) {
       return refuse({Code::unreadable,
                      name_ + ": page " + std::to_string(i) + " has no readable copy; " + first + kMakeAnew});
     }
+    // No life writes a generation twice; but a boot copies the superblock forward in the name of the life before.
     std::size_t whole = 0;
     for (const Copy* copy : four) {
       if (!copy->page || rank_of(*copy->page) != rank_of(*newest)) continue;
       if (copy->page->content == newest->content) {
         ++whole;
-      } else if (kind_ !=
-                 PageKind::superblock) {  // a boot copies that forward before it has a life of its own
+      } else if (kind_ != PageKind::superblock) {
         return fail_recovery(Code::inconsistent, "page " + std::to_string(i) + " has two copies that differ");
       }
     }

@@ -449,8 +449,12 @@ void TestNetwork::perform(TestNode& node, AppendToLog& effect) {
   }
   if (effect.truncate_from) ++cuts_of_logs;
   write(node.bodies, node.disk.base, effect);
-  for (const Entry& entry : effect.entries)
-    judge_created(node, entry.identity, node.core->role() == Role::leader);
+  // Who cuts a damaged end makes room in the same step.
+  const bool led = node.core->role() == Role::leader || (node.before.resolving && effect.truncate_from);
+  for (const Entry& entry : effect.entries) {
+    const auto leader = leaders_.find(entry.identity.term);
+    judge_created(node, entry.identity, led && leader != leaders_.end() && leader->second == id_of(node));
+  }
   node.disk.appends.push_back(std::move(effect));
 }
 
