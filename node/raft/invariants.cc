@@ -35,7 +35,6 @@ std::optional<std::string> check_peers(const Core& core) {
                                    : std::optional<std::string>("a follower keeps progress of others");
   }
   NodeId before;
-  const Fault* uncertain = core.first_uncertain();
   for (const auto& [node, peer] : core.progress()) {
     if (node <= before) return "progress is not in order";
     before = node;
@@ -45,8 +44,6 @@ std::optional<std::string> check_peers(const Core& core) {
     if (peer.match > core.last_index()) return "match is above the log";
     if (peer.next > core.last_index() + 1) return "next is beyond the log";
     if (peer.next < core.first_index()) return "next is what the log has no more";
-    if (core.resolving() && uncertain != nullptr && peer.match >= uncertain->index)
-      return "a peer acknowledged what may still be cut";
     if (peer.round > core.round()) return "a peer answered a round that never was";
     if (peer.inflight.size() > core.options().inflight_messages_max)
       return "a window holds too many messages";
@@ -111,6 +108,15 @@ std::optional<std::string> check(const Core& core) {
   if (core.role_ != Role::leader && !core.reads_.empty()) return "only a leader serves reads";
   if (!core.said_.empty() && core.role_ != Role::candidate && !core.resolving_)
     return "answers about damaged entries outlived their question";
+  for (const Fault& fault : core.faults_) {
+    const auto covers = [&](const Core::Said& said) {
+      return said.index == fault.index && said.holding == Holding::covered;
+    };
+    if (!core.resolving_ || fault.index <= core.commit_ || std::ranges::any_of(core.said_, covers)) continue;
+    for (const auto& [node, peer] : core.progress_) {
+      if (peer.match >= fault.index) return "a peer acknowledged what may still be cut";
+    }
+  }
   Ticket before;
   for (const Core::PendingAppend& pending : core.pending_) {
     if (pending.ticket <= before) return "tickets are out of order";

@@ -278,8 +278,6 @@ class Core {
   NodeId holder_of(Index index) const { return who_said(index, Holding::have); }
   // A leader that finds out first what becomes of entries that it cannot read: it has written nothing in its term.
   bool resolving() const { return resolving_; }
-  // The lowest damaged entry that is not known to be committed, here or by a voter's snapshot; nullptr: none.
-  const Fault* first_uncertain() const;
   const Configuration& configuration() const { return configurations_.back().configuration; }
   // The newest committed one, and those that follow it in the log. A snapshot of the state after commit() has the first.
   const std::vector<ConfigurationAt>& configurations() const { return configurations_; }
@@ -375,6 +373,8 @@ class Core {
   void ask_again(Output& out);
   bool is_ruled_out(const Fault& fault) const;
   bool withholds_its_log() const;
+  // The lowest damaged entry that is not known to be committed, here or by a voter's snapshot; nullptr: none.
+  const Fault* first_uncertain() const;
   void prepare_to_make_room(Output& out);
   void resolve(Output& out);
   void begin_term(std::optional<Index> cut, Output& out);

@@ -173,7 +173,7 @@ void Core::receive(NodeId from, const PeerMessage&, const FetchRequest& request,
 
 // An entry of the own term commits everything before it (Raft §8).
 void Core::begin_term(std::optional<Index> cut, Output& out) {
-  REEL_ASSERT(cut ? fault_at(*cut) != nullptr && *cut > commit_ : faults_.empty());
+  REEL_ASSERT(cut ? first_uncertain() != nullptr && first_uncertain()->index == *cut : faults_.empty());
   resolving_ = false;
   resolving_checked_ = false;
   said_.clear();
