@@ -28,6 +28,7 @@ struct ExploreCommand {
   explorer::Bounds bounds;
   double minutes = 15;
   std::uint64_t memory = 6;
+  std::uint64_t states = UINT64_MAX;
   std::string trace = kCounterexample;
   bool json = false;
   bool liveness = false;
@@ -54,6 +55,7 @@ explorer::Exploration ExploreCommand::search(double& seconds) const {
   bool large = false;  // it lasts long enough to be shown
   explorer::Limits limits;
   limits.bytes_max = memory << 30;
+  limits.states_max = states;
   limits.liveness = liveness;
   limits.go_on = [&](const explorer::Progress& progress) {
     const double now = seconds_since(start);
@@ -111,6 +113,7 @@ std::string ExploreCommand::claim(const explorer::Exploration& found) const {
   return fmt::format("not exhausted ({}): every interleaving of at most {} steps, of {}",
                      found.end != explorer::End::stopped ? "out of memory; see --memory"
                      : interruptions() != 0              ? "interrupted"
+                     : found.progress.states >= states   ? "enough states; see --states"
                                                          : "out of time",
                      found.progress.depth, within);
 }
@@ -213,6 +216,7 @@ Exit ExploreCommand::climb() const {
 Exit ExploreCommand::run() const {
   if (const auto good = bounds.check(); !good) misuse(good.error());
   if (memory == 0 || memory > 4096) misuse("--memory is 1 to 4096 GiB");
+  if (states == 0) misuse("--states must be above 0");
   if (minutes <= 0) misuse("--minutes must be above 0");
   // Most searches write nothing, and may run where they could not.
   if (trace != kCounterexample) demand_room_for(OutputKind::trace, trace);
@@ -280,6 +284,8 @@ void add_explore(CLI::App& app, Run& run) {
   command->add_flag("--liveness", state->liveness,
                     "from each state every majority must come to one leader and one log; much slower");
   command->add_option("--minutes", state->minutes, "stop after this long")->capture_default_str();
+  command->add_option("--states", state->states,
+                      "end soon after so many states: at the same one on every machine");
   command->add_option("--memory", state->memory, "GiB for states")->capture_default_str();
   command->add_option("--trace", state->trace, "where a counterexample goes")->capture_default_str();
   CLI::Option* as_json = command->add_flag("--json", state->json, "end with one JSON object");

@@ -159,6 +159,13 @@ class Campaigns(Contract):
         self.refused(USAGE, ["leave out --seeds"], "sim", "--resume", campaign, "--seeds", "5..9")
         self.refused(USAGE, ["leave out --nodes"], "shrink", "any.trace", "--nodes", 1)
 
+    def test_an_exploration_ends_at_so_many_states(self):
+        """It could go on for its minutes, or claim to be exhausted."""
+        found = json.loads(self.succeeds("explore", "--states", 1000, "--json"))
+        self.assertTrue(1000 <= found["states"] < 100_000, found["states"])
+        self.assertIn("not exhausted (enough states", found["claim"])
+        self.refused(USAGE, ["--states"], "explore", "--states", 0)
+
     CALM = ("sim", "--setting", "calm", "--workload", "log")
 
     def test_what_is_refused_loses_nothing(self):
