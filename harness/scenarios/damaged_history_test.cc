@@ -16,6 +16,7 @@ void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t nod
   for (std::uint64_t i = 1; i < 120; ++i) commit(client, noise(i));
   ASSERT_TRUE(client.drop_before(60));
   wait_for(client, [&] { return cluster.seen("node.drops_history") >= others; });
+  client.sleep(io::milliseconds(20));  // until the files are gone
   ASSERT_EQ(cluster.log_begins(node), 1u);
   ASSERT_GT(cluster.rot(node, noise(5).substr(100, 20)), 0u);
   cluster.fill_disk(node, false);
@@ -80,6 +81,7 @@ TEST(Scenarios, ALogThatIsDamagedAtBothEndsLetsAnotherOneLead) {
       ASSERT_GT(cluster.rot(node, noise(200).substr(100, 20)), 0u);
       for (const std::uint32_t each : {1, 2}) cluster.restart(each);
       client.sleep(kSoon);
+      ASSERT_EQ(cluster.seen("group.body_repaired"), 0u);
       EXPECT_EQ(cluster.seen("raft.ruled_out"), 1u);
       EXPECT_EQ(cluster.leader(), 3 - node);
       commit(client, "last");
