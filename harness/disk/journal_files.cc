@@ -114,19 +114,13 @@ void look_at_copies(const std::string& directory, std::vector<JournalFinding>& f
   for (const char* name : kTables) {
     const OpenFile file(directory + "/" + name);
     const std::uint64_t pages = file.size() / kSectorBytes / journal::kPageSectors;
+    const auto read = [&](std::uint64_t at) {
+      const auto sector = file.read(at, kSectorBytes);
+      return sector ? journal::decode_page(sector->span()) : std::unexpected(journal::DecodeError::damaged);
+    };
     for (std::uint64_t page = 0; page < pages; ++page) {
-      std::uint64_t newest = 0;
-      std::uint64_t whole = 0;
-      for (std::uint64_t place = 0; place < journal::kPageSectors; ++place) {
-        const std::uint64_t at = journal::page_at(pages, page, place / 2, place % 2);
-        const auto sector = file.read(at, kSectorBytes);
-        const auto found =
-            sector ? journal::decode_page(sector->span()) : std::unexpected(journal::DecodeError::damaged);
-        if (!found || found->offset != at || found->generation < newest) continue;
-        whole = found->generation > newest ? 1 : whole + 1;
-        newest = found->generation;
-      }
-      if (whole != 1) continue;  // without any the node refuses to start, which is said elsewhere
+      // Without any the node refuses to start, which is said elsewhere.
+      if (journal::newest_copies(pages, page, read).size() != 1) continue;
       JournalFinding finding;
       finding.file = name;
       finding.offset = page * kSectorBytes;

@@ -25,35 +25,32 @@ Sector sector_at(const sim::Disk& disk, const DiskSector& at) {
   return sector;
 }
 
+std::uint64_t pages_of_table(const sim::Disk& disk, const std::string& name) {
+  return disk.durable_pages(name) / journal::kPageSectors;
+}
+
+std::vector<journal::Page> copies_of(const sim::Disk& disk, const std::string& name, std::uint64_t page) {
+  return journal::newest_copies(pages_of_table(disk, name), page, [&](std::uint64_t at) {
+    return journal::decode_page(sector_at(disk, {name, at / kSectorBytes}));
+  });
+}
+
 void survey_table(const sim::Disk& disk, const std::string& name, std::vector<DiskItem>& items) {
-  const std::uint64_t pages = disk.durable_pages(name) / journal::kPageSectors;
-  for (std::uint64_t page = 0; page < pages; ++page) {
-    std::uint64_t newest = 0;
-    std::vector<std::uint64_t> holders;
-    for (std::uint64_t copy = 0; copy < journal::kPageSectors; ++copy) {
-      const std::uint64_t at = copy * pages + page;
-      const auto found = journal::decode_page(sector_at(disk, {name, at}));
-      if (!found || found->offset != at * kSectorBytes || found->generation < newest) continue;
-      if (found->generation > newest) holders.clear();
-      newest = found->generation;
-      holders.push_back(at);
-    }
-    const Exposure exposure = holders.size() > 1 ? Exposure::masked : Exposure::forgetful;
-    for (const std::uint64_t at : holders) items.push_back({name, at, 1, exposure, 0, false});
+  for (std::uint64_t page = 0; page < pages_of_table(disk, name); ++page) {
+    const std::vector<journal::Page> copies = copies_of(disk, name, page);
+    const Exposure exposure = copies.size() > 1 ? Exposure::masked : Exposure::forgetful;
+    for (const journal::Page& copy : copies)
+      items.push_back({name, copy.offset / kSectorBytes, 1, exposure, 0, false});
   }
 }
 
 // Where the journal begins, by the newest page of the superblock.
 journal::Front front_of(const sim::Disk& disk) {
-  journal::Front front;
-  std::uint64_t newest = 0;
-  for (std::uint64_t at = 0; at < disk.durable_pages("superblock"); ++at) {
-    const auto found = journal::decode_page(sector_at(disk, {"superblock", at}));
-    if (!found || found->offset != at * kSectorBytes || found->generation <= newest) continue;
-    newest = found->generation;
-    if (const auto content = journal::decode_superblock(found->content)) front = content->front;
-  }
-  return front;
+  if (pages_of_table(disk, "superblock") == 0) return {};
+  const std::vector<journal::Page> copies = copies_of(disk, "superblock", 0);
+  if (copies.empty()) return {};
+  const auto content = journal::decode_superblock(copies[0].content);
+  return content ? content->front : journal::Front();
 }
 
 struct Batch {

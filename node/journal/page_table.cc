@@ -77,6 +77,20 @@ std::expected<Page, DecodeError> decode_page(std::span<const std::byte> sector) 
   return page;
 }
 
+std::vector<Page> newest_copies(std::uint64_t pages, std::uint64_t page,
+                                const std::function<std::expected<Page, DecodeError>(std::uint64_t)>& read) {
+  std::vector<Page> newest;
+  for (std::uint64_t place = 0; place < kPageSectors; ++place) {
+    const std::uint64_t at = page_at(pages, page, place / 2, place % 2);
+    auto found = read(at);
+    if (!found || found->offset != at) continue;
+    if (!newest.empty() && rank_of(*found) > rank_of(newest[0])) newest.clear();
+    if (newest.empty() || (rank_of(*found) == rank_of(newest[0]) && found->content == newest[0].content))
+      newest.push_back(std::move(*found));
+  }
+  return newest;
+}
+
 std::vector<io::DiskRequest> first_generation(PageKind kind, const Stamp& stamp, io::FileId file,
                                               const std::vector<std::vector<std::byte>>& contents) {
   std::vector<io::DiskRequest> writes;
@@ -141,9 +155,13 @@ void PageTable::on_open(const io::DiskResult& result, node::DiskQueue& out) {
   pages_.resize(pages);
   copies_.resize(pages * kPageSectors);
   step_ = Step::reading;
-  for (std::uint64_t at = 0; at < result.size; at += kChunkBytes) {
-    read({at, std::min(kChunkBytes, result.size - at), 0}, out);
-  }
+  read_all(out);
+}
+
+void PageTable::read_all(node::DiskQueue& out) {
+  const std::uint64_t bytes = copies_.size() * kSectorBytes;
+  for (std::uint64_t at = 0; at < bytes; at += kChunkBytes)
+    read({at, std::min(kChunkBytes, bytes - at), 0}, out);
 }
 
 void PageTable::read(const ReadOp& op, node::DiskQueue& out) {
@@ -169,31 +187,10 @@ void PageTable::on_read(const ReadOp& op, const io::DiskResult& result, node::Di
   } else {
     copies_[op.offset / kSectorBytes].device_error = true;
   }
-  if (reads_.empty() && !error_ && !doubt(out)) choose(out);
-}
-
-// True if something is read again.
-bool PageTable::doubt(node::DiskQueue& out) {
-  const std::size_t pages = pages_.size();
-  const auto generation = [this](std::size_t at) {
-    return copies_[at].page ? copies_[at].page->generation : std::uint64_t{0};
-  };
-  for (std::size_t first = 0; first < copies_.size();
-       first += 2 * pages) {  // the copies of one generation, and of the other
-    const std::size_t other = 2 * pages - first;
-    for (std::size_t i = 0; i < pages; ++i) {
-      const std::size_t a = first + i, b = a + pages;
-      const bool unwritten = copies_[a].empty && copies_[b].empty &&
-                             std::max(generation(other + i), generation(other + i + pages)) == 1;
-      if (unwritten || (generation(a) == generation(b) && generation(a) > 0)) continue;
-      for (const std::size_t at : {a, b}) {
-        const bool newest = copies_[at].page && generation(at) >= std::max(generation(a), generation(b));
-        if (newest || copies_[at].device_error || std::exchange(copies_[at].again, true)) continue;
-        read({at * kSectorBytes, kSectorBytes, 0}, out);
-      }
-    }
-  }
-  return !reads_.empty();
+  if (!reads_.empty() || error_) return;
+  if (step_ == Step::reading_again) return choose(out);
+  step_ = Step::reading_again;
+  read_all(out);
 }
 
 void PageTable::on_sector(std::uint64_t offset, std::span<const std::byte> sector) {
@@ -201,7 +198,6 @@ void PageTable::on_sector(std::uint64_t offset, std::span<const std::byte> secto
   if (!page) {
     if (page.error() == DecodeError::unsupported)
       fail_recovery(Code::unsupported, "a page is of a newer version");
-    copies_[offset / kSectorBytes].empty = page.error() == DecodeError::empty;
     return;  // torn, rotten or empty: another copy will do
   }
   const bool same_cluster = stamp_.cluster.value == 0 || page->stamp.cluster == stamp_.cluster;
@@ -218,7 +214,9 @@ void PageTable::on_sector(std::uint64_t offset, std::span<const std::byte> secto
   const std::uint64_t at = offset / kSectorBytes;
   const bool in_place = page->kind == kind_ && page->offset == offset && page->page == at % pages &&
                         page->generation % 2 == at / pages / 2;
-  if (in_place) copies_[at].page = std::move(*page);  // else misdirected: as good as damaged
+  if (!in_place) return;  // misdirected: as good as damaged
+  std::optional<Page>& known = copies_[at].page;
+  if (!known || rank_of(*page) > rank_of(*known)) known = std::move(*page);
 }
 
 void PageTable::choose(node::DiskQueue& out) {

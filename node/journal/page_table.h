@@ -7,8 +7,8 @@
 // before it, and a generation with a single whole copy after a crash is copied forward before anything else
 // is done. The page's layout is drawn in FORMAT.md.
 //
-// A read can go wrong, too, and hide the only whole copy of the newest generation until the next boot. So what does not look as
-// a completed round leaves it is read again, alone, before it is believed. A copy that stays unreadable may be half of a round that
+// A read can go wrong, too; a stale one shows a table that is whole, as it was one round before. So a boot reads all of it twice,
+// and of each sector the later page counts. A copy that stays unreadable may be half of a round that
 // never ended: the boot writes the next generation, so that it cannot come back. If that round ends half way too, two copies of one
 // generation differ. Neither was acknowledged; that of the later life counts.
 //
@@ -16,6 +16,7 @@
 // need be. A boot that found only the older generation whole would forget what the newer one had promised.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -52,6 +53,11 @@ void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out);
                                               std::uint64_t generation, std::uint64_t copy) {
   return ((generation % 2 * 2 + copy) * pages + page) * kSectorBytes;
 }
+// For whoever looks at a table from outside: the whole copies of what a boot would choose for this page; none, one or two. `read`
+// gives the page that lies at an offset, if it is whole.
+[[nodiscard]] std::vector<Page> newest_copies(
+    std::uint64_t pages, std::uint64_t page,
+    const std::function<std::expected<Page, DecodeError>(std::uint64_t)>& read);
 // The first generation of a whole new table, as two writes for a file of zeros (Formatter).
 [[nodiscard]] std::vector<io::DiskRequest> first_generation(
     PageKind kind, const Stamp& stamp, io::FileId file, const std::vector<std::vector<std::byte>>& contents);
@@ -92,11 +98,9 @@ class PageTable {
   [[nodiscard]] std::vector<std::uint64_t> take_damages() { return std::exchange(damages_, {}); }
 
  private:
-  enum class Step : std::uint8_t { idle, opening, reading, healing, ready };
+  enum class Step : std::uint8_t { idle, opening, reading, reading_again, healing, ready };
   struct Copy {
     bool device_error = false;
-    bool empty = false;  // never written
-    bool again = false;  // it was read a second time
     std::optional<Page> page;
   };
   struct Slot {
@@ -112,10 +116,10 @@ class PageTable {
 
   void fail_recovery(RecoveryError::Code code, const std::string& what);
   void on_open(const io::DiskResult& result, node::DiskQueue& out);
+  void read_all(node::DiskQueue& out);
   void read(const ReadOp& op, node::DiskQueue& out);
   void on_read(const ReadOp& op, const io::DiskResult& result, node::DiskQueue& out);
   void on_sector(std::uint64_t offset, std::span<const std::byte> sector);
-  bool doubt(node::DiskQueue& out);
   void choose(node::DiskQueue& out);
   void start_round(node::DiskQueue& out);
   void on_verified(const ReadOp& op, const io::DiskResult& result, node::DiskQueue& out);

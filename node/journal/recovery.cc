@@ -172,6 +172,17 @@ bool begin_at(GroupLog& log, Index first) {
   return true;
 }
 
+// Of a header or an identity sector: it says that it was written here.
+bool is_in_place(const auto& sector, const Stamp& own, const JournalFile& file, std::uint64_t offset) {
+  return sector.stamp.cluster == own.cluster && sector.stamp.node == own.node &&
+         sector.file_sequence == file.sequence && sector.offset == offset;
+}
+
+// Never written, or in a life of this file that is over.
+bool is_unused(const std::expected<IdentitySector, DecodeError>& batch, const JournalFile& file) {
+  return batch ? batch->file_sequence <= file.recycled : batch.error() == DecodeError::empty;
+}
+
 }  // namespace
 
 class Recovery::Impl {
@@ -208,6 +219,12 @@ class Recovery::Impl {
     syncing,
     done
   };
+  // What the reads of one identity sector have shown so far.
+  struct Looks {
+    bool unused = false;
+    bool wrong = false;
+    bool believed = false;
+  };
   struct File {
     std::string name;
     std::uint64_t size = 0;
@@ -215,6 +232,7 @@ class Recovery::Impl {
     bool by_copy = false;        // and it was not the first
     bool holds_batches = false;  // although no header was read
     JournalFile journal;
+    std::vector<Looks> looks;  // by slot
   };
   struct Op {
     io::DiskVerb verb{};
@@ -223,10 +241,12 @@ class Recovery::Impl {
     std::uint64_t length = 0;
     std::size_t batch = 0;  // reading bodies: position in chain_.kept()
     std::uint32_t attempts = 0;
+    bool second_look = false;  // at a header, or at bodies
   };
 
   void submit(Op op, node::DiskQueue& out);
   bool retried(const Op& op, const io::DiskResult& result, node::DiskQueue& out);
+  bool doubted(const Op& op, bool is_whole);
   void advance(node::DiskQueue& out);
   void feed_reads(node::DiskQueue& out);
 
@@ -237,6 +257,8 @@ class Recovery::Impl {
   void check_headerless_file();
   void on_zone(const Op& op, const io::DiskResult& result);
   void on_identity(std::size_t file, std::uint32_t slot, std::span<const std::byte> sector);
+  bool believed(File& file, std::uint32_t slot, const std::expected<IdentitySector, DecodeError>& batch);
+  bool read_doubted_slots(node::DiskQueue& out);
   void link(node::DiskQueue& out);
   bool outlived();
   void read_bodies(node::DiskQueue& out);
@@ -319,6 +341,15 @@ bool Recovery::Impl::retried(const Op& op, const io::DiskResult& result, node::D
   return true;
 }
 
+// A read may bring other bytes than the disk has, and say nothing. True if this one is made again.
+bool Recovery::Impl::doubted(const Op& op, bool is_whole) {
+  if (is_whole && op.second_look) ++recovered_.misreads;
+  if (is_whole || op.second_look) return false;
+  reads_.push_back(op);
+  reads_.back().second_look = true;
+  return true;
+}
+
 void Recovery::Impl::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   if (step_ == Step::done) return;
   if (maker_ && maker_->on_disk(result, out)) {
@@ -359,6 +390,7 @@ void Recovery::Impl::advance(node::DiskQueue& out) {
         read_zones(out);
         break;
       case Step::reading_zones:
+        if (read_doubted_slots(out)) break;
         step_ = Step::reading_bodies;
         link(out);
         break;
@@ -455,13 +487,15 @@ void Recovery::Impl::on_header(const Op& op, const io::DiskResult& result, node:
   if (op.offset == kSectorBytes) {
     const auto identity = decode_identity_sector(result.data.span());
     file.holds_batches = identity && identity->file_sequence == file.journal.sequence;
+    (void)doubted(op, file.holds_batches);
     return;
   }
   const auto header = decode_file_header(result.data.span());
+  if (doubted(op, header && is_in_place(*header, stamp_, file.journal, op.offset))) return;
   if (header && (header->stamp.cluster != stamp_.cluster || header->stamp.node != stamp_.node)) {
     return fail_at(Code::foreign, "this file belongs to another cluster or node", op.file, op.offset);
   }
-  // One header of another file may have been misdirected, or misread; two say that the file is another one.
+  // One header of another file may have been misdirected; two say that the file is another one.
   const bool misnamed = header && header->file_sequence != file.journal.sequence;
   // The newest file may be one that was given back, has its new name, and not yet its new headers.
   const bool renamed =
@@ -508,6 +542,7 @@ void Recovery::Impl::read_zones(node::DiskQueue& out) {
   if (step_ == Step::done) return;
   for (std::size_t i = files_.size(); i-- > 0;) {
     if (!files_[i].usable) continue;
+    files_[i].looks.resize(files_[i].journal.geometry.identity_sectors);
     const std::uint64_t begin = files_[i].journal.geometry.identity_at(0);
     const std::uint64_t end = files_[i].journal.geometry.body_begin();
     for (std::uint64_t at = begin; at < end; at += kChunkBytes) {
@@ -530,8 +565,7 @@ void Recovery::Impl::on_identity(std::size_t file, std::uint32_t slot, std::span
   auto batch = decode_identity_sector(sector);
   JournalFile& journal = files_[file].journal;
   const std::uint64_t offset = journal.geometry.identity_at(slot);
-  if (!batch && batch.error() == DecodeError::empty) return;
-  if (batch && batch->file_sequence <= journal.recycled) return;  // of a life of this file that is over
+  if (!believed(files_[file], slot, batch) || is_unused(batch, journal)) return;
   journal.identities_used = std::max(journal.identities_used, slot + 1);
   if (!batch) {
     if (batch.error() == DecodeError::damaged) {
@@ -563,6 +597,39 @@ void Recovery::Impl::on_identity(std::size_t file, std::uint32_t slot, std::span
   seen_batch_ = std::max(seen_batch_, batch->batch);
   recovered_.last_life = std::max(recovered_.last_life, batch->stamp.incarnation);
   found_.push_back({file, slot, std::move(*batch)});
+}
+
+// A batch in its place at once; anything else when two reads show it. So no slot is read more than three times.
+bool Recovery::Impl::believed(File& file, std::uint32_t slot,
+                              const std::expected<IdentitySector, DecodeError>& batch) {
+  Looks& looks = file.looks[slot];
+  REEL_ASSERT(!looks.believed);
+  if (batch && is_in_place(*batch, stamp_, file.journal, file.journal.geometry.identity_at(slot))) {
+    if (looks.unused || looks.wrong) ++recovered_.misreads;
+    looks.believed = true;
+  } else {
+    looks.believed = std::exchange(is_unused(batch, file.journal) ? looks.unused : looks.wrong, true);
+  }
+  return looks.believed;
+}
+
+// A stale read of the last batch looks like the journal's end. No batch lies further behind the one before it than can be in flight:
+// the rest of a zone is read once. True if something is read.
+bool Recovery::Impl::read_doubted_slots(node::DiskQueue& out) {
+  for (std::size_t i = 0; i < files_.size(); ++i) {
+    const File& file = files_[i];
+    const std::uint64_t end = file.journal.identities_used + kBatchesInFlightMax;
+    bool follows = false;  // a slot that is read, too
+    for (std::uint32_t slot = 0; slot < file.looks.size(); ++slot) {
+      const bool reads = !file.looks[slot].believed && (file.looks[slot].wrong || slot < end);
+      if (reads && (!follows || reads_.back().length == kChunkBytes))
+        reads_.push_back(Op{io::DiskVerb::read, i, file.journal.geometry.identity_at(slot), 0, 0, 0});
+      if (reads) reads_.back().length += kSectorBytes;
+      follows = reads;
+    }
+  }
+  feed_reads(out);
+  return !ops_.empty();
 }
 
 // ---- history
@@ -632,9 +699,10 @@ void Recovery::Impl::read_bodies(node::DiskQueue& out) {
 
 void Recovery::Impl::on_bodies(const Op& op, const io::DiskResult& result) {
   Found& batch = *chain_.kept()[op.batch];
+  const std::vector<bool> was_bad = std::exchange(batch.bad, {});
   for (std::size_t i = 0; i < batch.sector.records.size(); ++i) {
     const RecordIdentity& record = batch.sector.records[i];
-    if (!has_body(record.kind)) continue;
+    if (!has_body(record.kind) || (op.second_look && !was_bad[i])) continue;
     const Bytes bytes = result.data.slice(record.body_offset - op.offset, record_bytes(record.identity.size));
     const Location at{batch.sector.file_sequence, record.body_offset};
     const auto payload = verify_record(bytes, batch.sector.stamp, record.group, record.identity, at);
@@ -645,6 +713,7 @@ void Recovery::Impl::on_bodies(const Op& op, const io::DiskResult& result) {
     batch.bad.resize(batch.sector.records.size(), false);
     batch.bad[i] = true;
   }
+  (void)doubted(op, batch.bad.empty());
 }
 
 bool Recovery::Impl::committed(const RecordIdentity& record) const {

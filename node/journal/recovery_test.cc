@@ -538,6 +538,45 @@ TEST(Recovery, ACrashLoopRollsToANewFile) {
   }
 }
 
+// Could one read that brings other bytes cost the last acknowledged batch, or the directory; or hide a batch behind a torn one, so
+// that the next life writes in front of it? Each read of a boot in turn, all of it.
+TEST(Recovery, NoSingleMisreadChangesWhatIsFound) {
+  const TestDisk::Image whole = four_batches().disk.image();
+  Life life = four_batches();
+  for (int i = 0; i < 2; ++i) {
+    life.append(GroupId(1), 1000);
+    life.journal->pump(life.queue);
+  }
+  life.settle();
+  TestDisk::Image torn = life.disk.image();
+  zero(torn, kFirst, kIdentity + 5);
+  ASSERT_EQ(boot(torn).value().cut_batches, 1u);
+  const std::vector<std::vector<std::byte>> others{std::vector<std::byte>(kSectorBytes),
+                                                   sector_of(whole, kFirst, kIdentity + 1),
+                                                   sector_of(whole, file_name(2), 0)};
+  for (const TestDisk::Image& image : {whole, torn}) {
+    const Recovered truth = boot(image).value();
+    for (const std::vector<std::byte>& other : others) {
+      for (std::size_t struck = 0, reads = 1; struck < reads; ++struck) {
+        SCOPED_TRACE(struck);
+        TestDisk disk(image);
+        reads = 0;
+        disk.misread = [&](const io::DiskRequest&, std::span<std::byte> bytes) {
+          if (reads++ != struck) return;
+          for (std::size_t at = 0; at < bytes.size(); at += kSectorBytes)
+            std::ranges::copy(other, &bytes[at]);
+        };
+        node::DiskQueue queue;
+        const auto found = recover(disk, queue, small_options(), 2);
+        ASSERT_TRUE(found.has_value()) << found.error().text;
+        EXPECT_EQ(found->last_batch,
+                  truth.last_batch);  // its opening: where it lies, what it follows, its numbers
+        EXPECT_EQ(damages(found).size() + found->damaged_identities + found->half_made_files, 0u);
+      }
+    }
+  }
+}
+
 // Could the start of a node with much log read all of it?
 TEST(Recovery, ReadsIdentitiesAndTheTailOnly) {
   Options options = small_options();

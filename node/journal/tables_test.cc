@@ -110,20 +110,49 @@ TEST(HardStateTable, EveryCrashKeepsWhatWasSaved) {
   }
 }
 
+// The process is killed when one copy of its round is written. Returns the offset of that one.
+std::uint64_t kill_half_way(TestDisk& disk, node::DiskQueue& queue, std::size_t copy = 0) {
+  disk.take(queue);
+  const std::uint64_t offset = disk.request(copy).offset;
+  (void)disk.finish(copy);
+  disk.kill();
+  return offset;
+}
+
+std::uint64_t save_five_and_half_of_six(TestDisk& disk, node::DiskQueue& queue) {
+  auto table = open_states(disk, queue, 1);
+  for (const std::uint64_t term : {4u, 5u, 6u}) {
+    run_to_end(*table, disk, queue);
+    table->save(GroupId(1), {Term(term), NodeId(2)});
+    table->pump(queue);
+  }
+  return kill_half_way(disk, queue);
+}
+
+void fail_at(TestDisk& disk, std::uint64_t offset, bool writes_too) {
+  disk.fault = [=](const io::DiskRequest& request) {
+    const bool meets = request.offset <= offset && offset < request.offset + request.length;
+    return meets && (writes_too || request.verb == io::DiskVerb::read) ? io::DiskStatus::io_error
+                                                                       : io::DiskStatus::ok;
+  };
+}
+
+// Of its first page.
+std::vector<Page> newest_of(const TestDisk& disk, const std::string& name) {
+  const TestDisk::Image image = disk.image();
+  const auto& sectors = image.at(name).sectors;
+  return newest_copies(image.at(name).size / kSectorBytes / kPageSectors, 0, [&](std::uint64_t at) {
+    const auto found = sectors.find(at / kSectorBytes);
+    return found == sectors.end() ? std::unexpected(DecodeError::empty) : decode_page(found->second.span());
+  });
+}
+
 // Could a boot that finds half a save in the page cache write over the last durable one, and a power loss then take both?
 TEST(HardStateTable, APowerLossInTheBootAfterAKillKeepsWhatWasSaved) {
   for (std::size_t completions = 0; completions < 10; ++completions) {
     TestDisk disk(formatted(small_options()));
     node::DiskQueue queue;
-    auto table = open_states(disk, queue, 1);
-    for (const std::uint64_t term : {4u, 5u, 6u}) {
-      run_to_end(*table, disk, queue);
-      table->save(GroupId(1), {Term(term), NodeId(2)});
-      table->pump(queue);
-    }
-    disk.take(queue);
-    (void)disk.finish(0);
-    disk.kill();
+    save_five_and_half_of_six(disk, queue);
     HardStateTable booting(test_stamp(2));
     booting.recover(queue);
     disk.take(queue);
@@ -141,27 +170,48 @@ TEST(HardStateTable, HalfASaveThatWasUnreadableStaysUndone) {
   for (const bool stops : {false, true}) {
     TestDisk disk(formatted(small_options()));
     node::DiskQueue queue;
-    auto table = open_states(disk, queue, 1);
-    for (const std::uint64_t term : {4u, 5u, 6u}) {
-      run_to_end(*table, disk, queue);
-      table->save(GroupId(1), {Term(term), NodeId(2)});
-      table->pump(queue);
-    }
-    disk.take(queue);
-    const std::uint64_t half = disk.request(0).offset;
-    (void)disk.finish(0);
-    disk.kill();
-    disk.fault = [&](const io::DiskRequest& request) {
-      const bool meets = request.offset <= half && half < request.offset + request.length;
-      return meets && (stops || request.verb == io::DiskVerb::read) ? io::DiskStatus::io_error
-                                                                    : io::DiskStatus::ok;
-    };
+    fail_at(disk, save_five_and_half_of_six(disk, queue), stops);
     EXPECT_EQ(open_states(disk, queue, 2)->error().has_value(), stops);
     disk.fault = {};
-    table = open_states(disk, queue, 3);
+    EXPECT_EQ(newest_of(disk, "hardstate").size(), stops ? 1u : 2u);
+    EXPECT_EQ(newest_of(disk, "hardstate").at(0).stamp.incarnation, Incarnation(2));
+    const auto table = open_states(disk, queue, 3);
     ASSERT_FALSE(table->error().has_value()) << table->error()->text;
     EXPECT_EQ(table->get(GroupId(1)).term, Term(5));
   }
+}
+
+// Could a read that shows the table as it was one round before, both copies alike, take a vote back?
+TEST(HardStateTable, AStaleReadOfAllOfItTakesNothingBack) {
+  TestDisk disk(formatted(small_options()));
+  node::DiskQueue queue;
+  const auto table = open_states(disk, queue, 1);
+  TestDisk::Image before;
+  for (const std::uint64_t term : {4u, 5u, 6u}) {
+    before = disk.image();
+    table->save(GroupId(1), {Term(term), NodeId(2)});
+    table->pump(queue);
+    run_to_end(*table, disk, queue);
+  }
+  for (const int struck : {0, 1}) {
+    disk.misread = [&, reads = 0](const io::DiskRequest&, std::span<std::byte> bytes) mutable {
+      if (reads++ != struck) return;
+      ASSERT_EQ(bytes.size(), before.at("hardstate").size);
+      for (const auto& [sector, old] : before.at("hardstate").sectors)
+        std::ranges::copy(old.span(), &bytes[sector * kSectorBytes]);
+    };
+    EXPECT_EQ(open_states(disk, queue, 2)->get(GroupId(1)).term, Term(6));
+  }
+}
+
+// Could one of two votes be believed that the same life has left as the same generation, which no life does?
+TEST(HardStateTable, CopiesOfOneLifeThatDifferAreRefused) {
+  TestDisk disk(formatted(small_options()));
+  node::DiskQueue queue;
+  fail_at(disk, save_five_and_half_of_six(disk, queue), true);
+  ASSERT_TRUE(open_states(disk, queue, 1)->error().has_value());
+  disk.fault = {};
+  EXPECT_EQ(open_states(disk, queue, 2)->error().value().code, Code::inconsistent);
 }
 
 // Could a node whose directory was made anew take itself for a new one, in groups that it has not heard of yet either?
@@ -510,6 +560,32 @@ TEST(Superblock, KeepsTheFrontOfTheJournal) {
   for (std::uint64_t incarnation = 1; incarnation < 4; ++incarnation) {
     const auto booted = boot(disk, kTestCluster, kTestNode);
     EXPECT_EQ(booted, (SuperblockContent{kTestCluster, kTestNode, Incarnation(incarnation), front}));
+  }
+}
+
+// A boot copies the superblock forward in the name of the life before. Could half of that, beside half of that life's last round,
+// cost the directory; or could the front differ from one later boot to the next?
+TEST(Superblock, TwoHalvesInTheNameOfOneLifeBecomeOne) {
+  for (const std::size_t copy : {0u, 1u}) {
+    TestDisk disk(formatted(small_options()));
+    node::DiskQueue queue;
+    ASSERT_TRUE(boot(disk, kTestCluster, kTestNode).has_value());
+    PageTable table(node::DiskOwner::journal, PageKind::superblock, "superblock", test_stamp(1));
+    table.recover(queue);
+    run_to_end(table, disk, queue);
+    table.put(0, encode_superblock(Incarnation(1), {7, {{1, 2}, Lsn(900), 30}}));
+    table.pump(queue);
+    fail_at(disk, kill_half_way(disk, queue, copy), true);
+    const auto stopped = boot(disk, kTestCluster, kTestNode);
+    ASSERT_TRUE(!stopped && stopped.error().code == Code::io);
+    disk.fault = {};
+    const std::vector<Page> chosen = newest_of(disk, "superblock");
+    ASSERT_EQ(chosen.size(), 1u);
+    const Front front = decode_superblock(chosen[0].content).value().front;
+    EXPECT_EQ(front == Front(), copy == 1);
+    for (std::uint64_t life = 2; life <= 4; ++life)
+      EXPECT_EQ(boot(disk, kTestCluster, kTestNode),
+                (SuperblockContent{kTestCluster, kTestNode, Incarnation(life), front}));
   }
 }
 

@@ -53,6 +53,8 @@ class TestDisk {
   std::function<io::DiskStatus(const io::DiskRequest&)> fault;
   // Decides which reads bring only their first sector.
   std::function<bool(const io::DiskRequest&)> shortened;
+  // May change what a read brings.
+  std::function<void(const io::DiskRequest&, std::span<std::byte>)> misread;
   std::uint64_t syncs = 0;
   std::uint64_t bytes_read = 0;
 
@@ -239,6 +241,7 @@ class TestDisk {
       std::memcpy(buffer.data() + (it->first - first) * io::kSectorBytes, it->second.data(),
                   io::kSectorBytes);
     }
+    if (misread) misread(request, buffer.span());
     return std::move(buffer).freeze();
   }
 
