@@ -267,6 +267,25 @@ TEST(Archive, ReadsAreTriedThreeTimes) {
   EXPECT_FALSE(shelf.archive.is_damaged(history.group));
 }
 
+// Could a sealed file be removed as unfinished, since the first read of each seal brings what was there before?
+TEST(Archive, SealsThatSeemToBeMissingAreReadAgain) {
+  const History history = test_history(4, 20, 900);
+  Shelf before;
+  const Seal seal = before.write(history, 0, 20, small_blocks());
+  for (const bool first_is_lost : {false, true}) {
+    TestDisk::Image image = before.disk.image();
+    image.at(text_of(seal.summary.name()))
+        .sectors.erase(first_is_lost ? 0 : seal.last_sector() / kSectorBytes);
+    TestDisk disk(image);
+    std::set<std::uint64_t> read;
+    disk.misread = [&](const io::DiskRequest& request, std::span<std::byte> bytes) {
+      if (read.insert(request.offset).second) std::ranges::fill(bytes, std::byte{0});
+    };
+    Shelf shelf(std::move(disk));
+    EXPECT_TRUE(holds(shelf, history, 0, 20));
+  }
+}
+
 // Could lost files go unnoticed, or a node refuse to start for them?
 TEST(Archive, MissingAndDamagedFilesAreFindings) {
   const History history = test_history(9, 60, 200);

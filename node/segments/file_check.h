@@ -5,7 +5,7 @@
 // rest is. So either of them vouches for the file; and a file whose first sector was never written was never
 // promised to anybody. If only the last one is there, sealing was cut short or the first sector is lost: it is
 // written anew, since neither may stay alone. What a newer version or another node sealed halfway is theirs to end or to remove.
-// A snapshot that was on its way from another node stays, for whoever goes on with it.
+// A snapshot that was on its way from another node stays, for whoever goes on with it. That a seal is not there takes two reads.
 #pragma once
 
 #include <cstdint>
@@ -62,6 +62,7 @@ class FileCheck {
   bool is_own(const Seal& seal) const;
   bool is_in_place(const Seal& seal, std::uint64_t offset) const;
   std::expected<Seal, Problem> seal_in(const io::DiskResult& result, std::uint64_t offset) const;
+  bool doubted(Problem problem, node::DiskQueue& out);
   void on_first(const io::DiskResult& result, node::DiskQueue& out);
   void on_last(const io::DiskResult& result, node::DiskQueue& out);
 
@@ -70,6 +71,7 @@ class FileCheck {
   std::uint64_t file_bytes_;
   Step step_ = Step::opening;
   std::uint32_t attempts_ = 0;  // of this step, that failed
+  bool second_look_ = false;    // of this step
   io::FileId file_;
   io::DiskOpId awaited_;
   Problem first_{};  // why the first sector does not do; missing: it was never written
