@@ -66,7 +66,7 @@ struct DiskFaults {
 // What befalls one request, and no other.
 struct RequestFault {
   io::Duration delay{};              // disk.stall
-  std::optional<FaultKind> fails{};  // disk.eio, disk.sync_error
+  std::optional<FaultKind> fails{};  // disk.eio, disk.sync_error, disk.full
   // The same read has failed before: ever() takes that for disk.latent, as the process must.
   bool again = false;
 };

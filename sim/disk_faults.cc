@@ -85,7 +85,7 @@ io::DiskStatus Disk::failure_of(const Pending& pending) {
   }
   if (pending.fails) {
     fired(*pending.fails);
-    return io::DiskStatus::io_error;
+    return pending.fails == FaultKind::disk_full ? io::DiskStatus::no_space : io::DiskStatus::io_error;
   }
   if (is_sync(verb) && met(FaultKind::disk_sync_error)) return io::DiskStatus::io_error;
   if (moves_bytes(verb) && met(FaultKind::disk_eio)) return io::DiskStatus::io_error;

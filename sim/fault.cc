@@ -526,7 +526,7 @@ void Faults::apply_disks() {
     DiskFaults faults;
     for (std::size_t i = 0; i < states_.size(); ++i) {
       const FaultProgram& program = programs_[i];
-      if (!states_[i].active || !is_disk_state(program.kind)) continue;
+      if (!states_[i].active || !is_disk_state(program.kind) || program.sites != Sites::none) continue;
       if (!program.targets.empty() && !contains(program.targets, node)) continue;
       if (program.kind == FaultKind::disk_latency) extra = std::max(extra, program.mean);
       if (program.kind == FaultKind::disk_sync_error_sticky) faults.sync_fails = true;

@@ -16,6 +16,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -216,6 +217,7 @@ class Faults {
   io::Duration delay_of(const FaultProgram& program, std::uint64_t strike);
   ParcelFault sent(io::NodeId from, const io::Parcel& parcel);
   RequestFault asked(io::NodeId node, const io::DiskRequest& request);
+  bool fails_again(io::NodeId node, const io::DiskRequest& request);
   bool fail_request(FaultKind kind, io::NodeId node, const io::DiskRequest& request, RequestFault& fault);
   void crash_at_request(const FaultProgram& program, std::uint64_t strike, io::NodeId node, bool is_heir);
   // fault_clock.cc
@@ -272,6 +274,7 @@ class Faults {
   std::array<std::vector<std::size_t>, kSites> by_sites_;  // indexes of programs
   std::map<io::NodeId, DiskSites> disk_sites_;
   std::set<std::uint64_t> failed_reads_;  // digests
+  std::set<std::tuple<io::NodeId, std::string, std::uint64_t>> misread_sectors_;
   io::Instant last_end_{INT64_MIN};
   Mischief* mischief_ = nullptr;
   std::vector<io::NodeId> everybody_;

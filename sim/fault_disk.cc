@@ -9,11 +9,6 @@ namespace {
 
 constexpr std::uint32_t kTries = 4;  // items that a strike looks at before it gives up
 
-// The bytes are wrong for good; otherwise one read of them is.
-bool stays(FaultKind kind) {
-  return kind != FaultKind::disk_misdirect_read && kind != FaultKind::disk_stale_read;
-}
-
 }  // namespace
 
 // Its disk has damage, or is about to show some, or is another node's: further damage could hide the first.
@@ -101,9 +96,11 @@ void Faults::strike_sector(const FaultProgram& program, std::uint64_t strike, io
 void Faults::strike_among(const FaultProgram& program, std::uint64_t strike, io::NodeId node,
                           const DiskSector& first, std::uint64_t sectors) {
   if (disk_is_spoken_for(node)) return;
-  const bool anything = world_.decisions().one_in({Choice::fault_target, place_of(program, 7), 0, strike}, 3);
+  const bool anything = misreads(program.kind) ||
+                        world_.decisions().one_in({Choice::fault_target, place_of(program, 7), 0, strike}, 3);
   const std::uint64_t end = first.page + sectors;
-  std::vector<DiskItem> items = items_of(node);
+  const std::vector<DiskItem> all = items_of(node);
+  std::vector<DiskItem> items = all;
   std::erase_if(items, [&](const DiskItem& item) {
     return !(item.bulk || anything) || item.file != first.file || item.first_sector >= end ||
            item.first_sector + item.sectors <= first.page;
@@ -112,19 +109,21 @@ void Faults::strike_among(const FaultProgram& program, std::uint64_t strike, io:
   const ChoiceKey key{Choice::fault_target, place_of(program, 6), 0, strike};
   const DiskItem& item = items[world_.decisions().below(key, items.size())];
   const DiskSector sector{item.file, std::max(item.first_sector, first.page)};
-  if (world_.disk(node).settled(sector) && !damage(program, node, item, sector, items, strike))
+  if (world_.disk(node).settled(sector) && !damage(program, node, item, sector, all, strike))
     world_.counters().downgrade(program.kind);
 }
 
 // False if the ledger refuses, or the fault cannot be done to this item.
 bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem& item,
                     const DiskSector& sector, std::span<const DiskItem> items, std::uint64_t draw) {
-  if (item.exposure == Exposure::forgetful) return false;
+  // Whoever reads again can tell a misread, and anybody an error, wherever they are.
+  const bool shows = misreads(program.kind) || program.kind == FaultKind::disk_latent;
+  if (item.exposure == Exposure::forgetful && !shows) return false;
   Disk& disk = world_.disk(node);
   // A sector that cannot be read may be missed in any combination; of one that says the wrong thing, a good copy helps.
   const bool missed = item.exposure == Exposure::detectable || program.kind == FaultKind::disk_latent ||
                       program.kind == FaultKind::disk_misdirect_write;
-  const LossClass loss = stays(program.kind) && missed ? LossClass::damage : LossClass::device;
+  const LossClass loss = !misreads(program.kind) && missed ? LossClass::damage : LossClass::device;
   DiskSector other = sector;
   if (program.kind == FaultKind::disk_misdirect_write || program.kind == FaultKind::disk_misdirect_read) {
     const ChoiceKey key{Choice::fault_target, place_of(program, 8), static_cast<std::uint32_t>(node.value),
@@ -133,11 +132,14 @@ bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem
     other = {victim.file, victim.first_sector};
     // What is written over must not be what would tell that `sector` is missing.
     const bool told = !victim.bulk || victim.exposure != Exposure::detectable;
-    if (other == sector || !disk.settled(other) || (stays(program.kind) && told)) return false;
+    if (other == sector || !disk.settled(other) || (!misreads(program.kind) && told)) return false;
   }
+  // The same sector time after time would be damage.
+  if (misreads(program.kind) && !misread_sectors_.emplace(node, sector.file, sector.page).second)
+    return false;
   // Content that others hold comes back; that of two places that were mixed up is more than one.
-  const bool fetched = loss == LossClass::damage && item.bulk && item.same != 0 &&
-                       program.kind != FaultKind::disk_misdirect_write;
+  const bool fetched = loss == LossClass::damage && item.exposure != Exposure::forgetful && item.bulk &&
+                       item.same != 0 && program.kind != FaultKind::disk_misdirect_write;
   const bool granted =
       fetched && ledger_.grant_content({node, LossClass::content, program.kind}, item, everybody_);
   if (!granted && !ledger_.grant({node, loss, program.kind})) return false;

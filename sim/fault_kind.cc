@@ -93,6 +93,10 @@ bool is_rate(FaultKind kind) {
          kind == FaultKind::net_stream || kind == FaultKind::client_duplicate;
 }
 
+bool misreads(FaultKind kind) {
+  return kind == FaultKind::disk_misdirect_read || kind == FaultKind::disk_stale_read;
+}
+
 bool strikes(FaultKind kind) {
   switch (kind) {
     case FaultKind::net_clog:

@@ -109,6 +109,8 @@ inline constexpr std::size_t kFaultKinds = 61;
 [[nodiscard]] bool stops_nodes(FaultKind kind);
 // A node comes back without what it had promised.
 [[nodiscard]] bool makes_forget(FaultKind kind);
+// One read is wrong, and not the bytes for good.
+[[nodiscard]] bool misreads(FaultKind kind);
 // What only somebody can do who knows the protocol (fault.h, Mischief).
 [[nodiscard]] bool is_mischief(FaultKind kind);
 // Whom it strikes are clients.

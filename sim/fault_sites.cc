@@ -12,12 +12,13 @@ namespace {
 constexpr std::uint32_t kOddsOfAnHeirMax = 6;
 
 bool spoils_what_is_read(FaultKind kind) {
-  return kind == FaultKind::disk_rot || kind == FaultKind::disk_latent;
+  return kind == FaultKind::disk_rot || kind == FaultKind::disk_latent ||
+         kind == FaultKind::disk_lost_write || misreads(kind);
 }
 
 bool can_meet(FaultKind kind, io::DiskVerb verb) {
   if (spoils_what_is_read(kind)) return verb == io::DiskVerb::read;
-  if (kind == FaultKind::node_crash) return changes_something(verb);
+  if (kind == FaultKind::node_crash || kind == FaultKind::disk_full) return changes_something(verb);
   if (kind == FaultKind::disk_sync_error) return is_sync(verb);
   return kind != FaultKind::disk_eio || (!is_sync(verb) && verb != io::DiskVerb::close);
 }
@@ -34,7 +35,7 @@ bool can_strike_at(Sites sites, FaultKind kind) {
     return kind == FaultKind::net_drop || kind == FaultKind::net_reorder || kind == FaultKind::net_duplicate;
   if (sites == Sites::requests) {
     return kind == FaultKind::node_crash || kind == FaultKind::disk_stall || kind == FaultKind::disk_eio ||
-           kind == FaultKind::disk_sync_error || spoils_what_is_read(kind);
+           kind == FaultKind::disk_sync_error || kind == FaultKind::disk_full || spoils_what_is_read(kind);
   }
   return sites == Sites::none || (strikes(kind) && !makes_forget(kind) && !strikes_clients(kind));
 }
@@ -111,7 +112,7 @@ RequestFault Faults::asked(io::NodeId node, const io::DiskRequest& request) {
     const bool crashes = program.kind == FaultKind::node_crash;
     const std::uint32_t odds = is_heir && crashes ? std::min(program.odds, kOddsOfAnHeirMax) : program.odds;
     const auto strike = passes(index, node, is_heir ? ~site : site, odds);
-    if (!strike) continue;
+    if (!strike || (misreads(program.kind) && fails_again(node, request))) continue;
     if (spoils_what_is_read(program.kind)) {
       const DiskSector first{disk_sites_[node].name_of(request.file), request.offset / io::kSectorBytes};
       world_.at(world_.time(),
@@ -134,14 +135,19 @@ RequestFault Faults::asked(io::NodeId node, const io::DiskRequest& request) {
   return fault;
 }
 
-// Whoever cannot read the same thing time after time may give it up: so that is booked as damage. False: the ledger refuses.
-bool Faults::fail_request(FaultKind kind, io::NodeId node, const io::DiskRequest& request,
-                          RequestFault& fault) {
+// Notes that it goes wrong. True if it reads what has gone wrong in this life before.
+bool Faults::fails_again(io::NodeId node, const io::DiskRequest& request) {
   const bool opens = request.verb == io::DiskVerb::open;
   const std::uint64_t file =
       opens ? io::digest64(std::as_bytes(std::span(request.name))) : request.file.value;
   const std::uint64_t read = io::keyed_hash(file, {node.value, world_.life(node), request.offset});
-  const bool again = (opens || request.verb == io::DiskVerb::read) && !failed_reads_.insert(read).second;
+  return (opens || request.verb == io::DiskVerb::read) && !failed_reads_.insert(read).second;
+}
+
+// Whoever cannot read the same thing time after time may give it up: so that is booked as damage. False: the ledger refuses.
+bool Faults::fail_request(FaultKind kind, io::NodeId node, const io::DiskRequest& request,
+                          RequestFault& fault) {
+  const bool again = fails_again(node, request);
   if (!ledger_.grant({node, again ? LossClass::damage : LossClass::device, kind})) return false;
   fault.fails = kind;
   fault.again = again;

@@ -133,6 +133,26 @@ TEST(FaultSites, WhatIsBeingReadRotsIfTheLedgerAllowsIt) {
   }
 }
 
+TEST(FaultSites, TheSameSectorIsMisreadOnlyOnce) {
+  // Misreads could follow each other until they are damage, which the ledger has not granted.
+  Routine routine(1, "disk.stale_read requests=1");
+  routine.world.disk(kBusy).install("usual", std::vector<std::byte>(io::kSectorBytes, std::byte{1}));
+  routine.usual = open;
+  routine.later = request_of(read);
+  routine.later->length = io::kSectorBytes;
+  routine.run_half();
+  EXPECT_EQ(routine.world.counters()[FaultKind::disk_stale_read].fired, 1u);
+}
+
+TEST(FaultSites, OneRequestFindsNoSpaceAndOthersDo) {
+  // The disk could be full for as long as the program lasts, as it is by the clock.
+  Routine often(1, "disk.full requests=1"), never(1, "disk.full requests=1000000");
+  often.run();
+  never.run();
+  EXPECT_EQ(often.did.count("disk create no space"), 1u);
+  EXPECT_EQ(never.did.count("disk create ok"), 1u);
+}
+
 TEST(FaultSites, OneRequestOrParcelIsStruckAndOthersPassIt) {
   // All that follows could wait for it, as behind a clog; or it could still be under way when its program has ended.
   const std::string for_ever = " length=1000000000000";

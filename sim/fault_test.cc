@@ -345,9 +345,8 @@ TEST(Faults, NobodyMayForget) {
   for (const LedgerMode mode : {LedgerMode::bounded, LedgerMode::unbounded}) {
     FaultPlan plan;
     std::uint32_t id = 0;
-    for (const FaultKind kind : {FaultKind::disk_rot, FaultKind::disk_latent, FaultKind::disk_misdirect_write,
-                                 FaultKind::disk_misdirect_read, FaultKind::disk_lost_write,
-                                 FaultKind::disk_stale_read, FaultKind::disk_rot_quorum}) {
+    for (const FaultKind kind : {FaultKind::disk_rot, FaultKind::disk_misdirect_write,
+                                 FaultKind::disk_lost_write, FaultKind::disk_rot_quorum}) {
       plan.programs.push_back(program_of(kind, 200, 4000));
       plan.programs.back().id = ++id;
     }

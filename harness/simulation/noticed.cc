@@ -98,11 +98,8 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::disk_latent, "group.read_failed", kNamesItsCause},
     {FaultKind::disk_eio, "group.read_failed", kNamesItsCause},
     {FaultKind::disk_lost_write, "node.stopped_by.damage", kNamesItsCause},
-    {FaultKind::disk_stale_read, "node.stopped_by.damage", kNamesItsCause},
     {FaultKind::disk_misdirect_write, "node.stopped_by.misplaced_bytes", kNamesItsCause},
     {FaultKind::disk_misdirect_write, "node.stopped_by.damage", kNamesItsCause},
-    {FaultKind::disk_misdirect_read, "node.stopped_by.misplaced_bytes", kNamesItsCause},
-    {FaultKind::disk_misdirect_read, "node.stopped_by.damage", kNamesItsCause},
 
     // By the scrubber.
     {FaultKind::disk_rot, "node.damaged_journal_file", kNamesItsCause},
@@ -113,6 +110,8 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::disk_lost_write, "node.damaged_table", kNamesItsCause},
     {FaultKind::disk_misdirect_write, "node.damaged_journal_file", kNamesItsCause},
     {FaultKind::disk_misdirect_write, "node.damaged_table", kNamesItsCause},
+    {FaultKind::disk_stale_read, "journal.misread", kNamesItsCause},
+    {FaultKind::disk_misdirect_read, "journal.misread", kNamesItsCause},
     {FaultKind::disk_stale_read, "node.journal_read_again", kNamesItsCause},
     {FaultKind::disk_misdirect_read, "node.journal_read_again", kNamesItsCause},
     {FaultKind::disk_eio, "node.journal_read_again", kNamesItsCause},

@@ -74,12 +74,8 @@ constexpr Explanation kExplanations[] = {
     {FaultKind::disk_latent, kNoSnapshot, true},
     {FaultKind::disk_misdirect_write, kNoSnapshot, true},
     {FaultKind::disk_lost_write, kNoSnapshot, true},
-    {FaultKind::disk_misdirect_read, kDamage, false},
-    {FaultKind::disk_misdirect_read, kMisplaced, false},
     {FaultKind::disk_lost_write, kDamage, true},
     {FaultKind::disk_lost_write, kMisplaced, true},  // what lay there before was a record, too
-    {FaultKind::disk_stale_read, kDamage, false},
-    {FaultKind::disk_stale_read, kMisplaced, false},  // likewise
     {FaultKind::disk_sync_error, kSync, false},
     {FaultKind::disk_sync_error, kTables, false},
     {FaultKind::disk_sync_error, kDevice, false},
@@ -126,7 +122,12 @@ bool explains(const sim::Disk& disk, std::string_view verdict) {
 }
 
 bool explains_damage(const sim::Disk& disk) {
-  return std::ranges::any_of(kExplanations, [&disk](const Explanation& one) { return has_met(disk, one); });
+  return std::ranges::any_of(kExplanations, [&disk](const Explanation& one) {
+    const std::string_view verdict = one.verdict;
+    const bool leaves_files_whole =
+        verdict == kNoDirectory || verdict == kForeign || verdict == kLater || verdict == kForgetting;
+    return !leaves_files_whole && has_met(disk, one);
+  });
 }
 
 }  // namespace reel::harness

@@ -11,7 +11,7 @@ namespace reel::harness {
 
 // The coverage mark of a verdict, "node.stopped_by.…"; of static storage.
 [[nodiscard]] const char* verdict_of_stop(std::string_view sentence);
-// Did something happen to this disk for which this is the right verdict?
+// Did something happen to this disk for which this is the right verdict? For a misread there is none.
 [[nodiscard]] bool explains(const sim::Disk& disk, std::string_view verdict);
 // The same of damage that a node finds, and heals without a stop. No crash explains any, whatever it loses or tears.
 [[nodiscard]] bool explains_damage(const sim::Disk& disk);
