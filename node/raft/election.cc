@@ -151,7 +151,6 @@ void Core::receive(NodeId from, const PeerMessage& message, const TimeoutNow&, O
     ++counters_.stale;
     return;
   }
-  if (REEL_BUGGIFY(options_.rare, "raft.timeout_now_missed", term().value, last_index().value)) return;
   campaign(false, true, out);
 }
 
@@ -226,7 +225,9 @@ void Core::on(const Transfer& input, Output& out) {
 // (S21).
 void Core::finish_transfer(Output& out) {
   const Progress* target = voice_of(transfer_target_);
-  if (target != nullptr && target->match == last_index()) send(transfer_target_, TimeoutNow{}, out);
+  if (target == nullptr || target->match != last_index()) return;
+  if (REEL_BUGGIFY(options_.rare, "raft.timeout_now_missed", term().value, round_)) return;
+  send(transfer_target_, TimeoutNow{}, out);
 }
 
 }  // namespace reel::raft

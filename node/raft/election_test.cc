@@ -260,6 +260,23 @@ TEST(Raft, TransferIsGivenUp) {
   EXPECT_SOUND(network);
 }
 
+TEST(Raft, NoRareBranchLosesEveryTransferOrder) {
+  // In a group where nothing else happens, each repetition could draw with the same key (rare.h).
+  std::uint64_t elected = 0;
+  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+    Options options;
+    options.rare = Rares::arm_all(seed);
+    TestNetwork network(3, {}, options);
+    if (!network.elect(kA)) continue;
+    ++elected;
+    const Term term = network.core(kA).term();
+    network.input(kA, Transfer{kB});
+    for (int i = 0; i < 30 && network.core(kB).term() == term; ++i) network.heartbeat(kA);
+    EXPECT_GT(network.core(kB).term(), term) << seed;
+  }
+  EXPECT_GE(elected, 20u);
+}
+
 TEST(Raft, LostTransferOrderIsRepeated) {
   // TimeoutNow is one message, and messages get lost.
   TestNetwork network(3);
