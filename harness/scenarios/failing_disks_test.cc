@@ -125,11 +125,14 @@ TEST(Scenarios, AReadThatFailsOnceHidesNothingFromANodeThatStarts) {
       Cluster cluster({.seed = seed, .nodes = 1});  // nobody else has anything
       expect_run(cluster, [&](Client& client) {
         std::uint64_t count = 0;
-        for (int round = 0; round < 40; ++round) {
+        bool has_read_all = false;
+        for (int round = 0; !has_read_all; ++round) {
           for (int i = 0; i < 3; ++i, ++count) commit(client, "entry " + std::to_string(count));
+          const std::uint64_t boots = cluster.seen("journal.found");
           cluster.crash(1);
           cluster.restart(1);
-          client.sleep(io::microseconds(100) * round);  // it reads for some 4 ms
+          client.sleep(io::microseconds(100) * round);
+          has_read_all = cluster.seen("journal.found") > boots;
           cluster.fail_disk_once(1, error);
           client.sleep(io::milliseconds(20));
           if (!cluster.stopped(1).empty()) cluster.restart(1);  // it was a write
@@ -153,11 +156,14 @@ TEST(Scenarios, S59PowerFailsWhileANodeIsRepaired) {
         cluster.crash(node);
         for (const char* body : {"body 3;", "body 4;", "body 7;"}) ASSERT_GT(cluster.rot(node, body), 0u);
         cluster.restart(node);
-        // It repairs itself some 4.5 ms after its start; a power loss takes 10 ms.
-        const io::Duration moment = io::milliseconds(4) + io::microseconds(110) * round +
-                                    io::microseconds(20) * static_cast<std::int64_t>(seed);
+        const io::Duration moment =
+            io::microseconds(50) * round + io::microseconds(10) * static_cast<std::int64_t>(seed);
         for (int times = 0; times < 3; ++times) {
-          client.sleep(times == 0 ? moment : io::milliseconds(10) + moment);
+          const std::uint64_t before = cluster.seen("group.brings_bodies");
+          const auto is_under_way = [&] { return cluster.seen("group.brings_bodies") > before; };
+          for (int i = 0; i < 1000 && !is_under_way(); ++i) client.sleep(io::microseconds(50));
+          ASSERT_TRUE(is_under_way() || times > 0);
+          client.sleep(moment);
           cluster.power_loss();
         }
         client.sleep(io::seconds(2));

@@ -347,7 +347,8 @@ TEST(Scenarios, S43PowerFailsWhileTheJournalGivesFilesBack) {
       for (int round = 0; round < 10; ++round) {
         const std::uint64_t begins = cluster.log_begins(1);
         while (cluster.log_begins(1) == begins) client.sleep(io::microseconds(50));
-        client.sleep(io::microseconds(90) * round);
+        client.sleep(io::microseconds(90) * round +
+                     io::microseconds(18) * static_cast<std::int64_t>(seed - 1));
         const std::uint64_t answered = committed;
         cluster.power_loss();
         EXPECT_GE(client.high_water(0, kSoon).value_or(0), answered);
