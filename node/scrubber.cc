@@ -127,17 +127,18 @@ bool Scrubber::on_disk(const io::DiskResult& result, Context& context) {
 
 // A table is gone on with when all that was asked of it is read, and written anew if need be.
 std::uint64_t Scrubber::verify_tables(Context& context) {
-  constexpr std::array kTables{"hardstate", "manifest", "superblock"};
-  journal::PageTable* const table = table_ == 0   ? &context.hard_states.table()
-                                    : table_ == 1 ? &context.manifest.table()
-                                                  : context.journal.superblock(context.out.disk);
+  using enum journal::PageKind;
+  const journal::PageKind kind = journal::kPageKinds[table_];
+  journal::PageTable* const table = kind == hard_state ? &context.hard_states.table()
+                                    : kind == manifest ? &context.manifest.table()
+                                                       : context.journal.superblock(context.out.disk);
   const bool unreadable = table != nullptr && table->error().has_value();
   if (table == nullptr || (!unreadable && !table->at_rest())) return 0;
   const auto report = [&](std::string what, std::uint64_t offset, Findings::Cause cause) {
     if (context.out.wants_notes) context.out.notes.push_back(NoteMark{"node.damaged_table"});
     DiskFinding finding;
     finding.what = std::move(what);
-    finding.file = kTables[table_];
+    finding.file = table_name(kind);
     finding.offset = offset;
     context.findings.add(cause, std::move(finding), context.now.wall);
   };
@@ -146,7 +147,7 @@ std::uint64_t Scrubber::verify_tables(Context& context) {
     report("a copy of a page", offset, Findings::Mended{});
   if (unreadable || page_ == table->pages()) {
     page_ = 0;
-    if (++table_ == kTables.size()) part_ = Part::none;
+    if (++table_ == journal::kPageKinds.size()) part_ = Part::none;
     return 0;
   }
   constexpr std::uint64_t kPageBytes = journal::kPageSectors * io::kSectorBytes;

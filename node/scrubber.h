@@ -59,7 +59,7 @@ class Scrubber {
   Index body_;
   journal::Inspector inspector_;
   bool lets_go_ = false;   // as the journal did when it was looked at last
-  std::size_t table_ = 0;  // of kTables
+  std::size_t table_ = 0;  // of journal::kPageKinds
   std::size_t page_ = 0;   // of that, the next one
   std::uint64_t bytes_ = 0;
   std::uint64_t rounds_ = 0;

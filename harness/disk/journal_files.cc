@@ -20,7 +20,6 @@ namespace {
 
 using journal::kSectorBytes;
 
-constexpr const char* kTables[] = {"superblock", "hardstate", "manifest"};
 constexpr const char* kStartItAnew = "start the node: it brings the entry back from its peers";
 
 enum class Kind : std::uint8_t { node, backup };
@@ -31,7 +30,7 @@ std::expected<Kind, std::string> kind_of(const std::string& directory) {
   const auto has = [&](const char* name) {
     return !error && std::filesystem::exists(std::filesystem::path(directory) / name, error);
   };
-  if (std::ranges::any_of(kTables, has)) return Kind::node;
+  if (std::ranges::any_of(journal::kPageKinds, has, journal::table_name)) return Kind::node;
   if (has(kBackupManifest)) return Kind::backup;
   if (error) return std::unexpected(directory + ": " + error.message() + ": give a data directory");
   return std::unexpected(directory + (is_directory(status) ? " holds no node's data" : " is no directory") +
@@ -111,7 +110,8 @@ class ShadowBoot {
 // Of every page two copies of the newest generation are whole, unless a crash, or damage, came in between. Requires tables that the
 // node would go on with: so their sizes are right.
 void look_at_copies(const std::string& directory, std::vector<JournalFinding>& findings) {
-  for (const char* name : kTables) {
+  for (const journal::PageKind kind : journal::kPageKinds) {
+    const char* const name = table_name(kind);
     const OpenFile file(directory + "/" + name);
     const std::uint64_t pages = file.size() / kSectorBytes / journal::kPageSectors;
     const auto read = [&](std::uint64_t at) {
@@ -120,7 +120,7 @@ void look_at_copies(const std::string& directory, std::vector<JournalFinding>& f
     };
     for (std::uint64_t page = 0; page < pages; ++page) {
       // Without any the node refuses to start, which is said elsewhere.
-      if (journal::newest_copies(pages, page, read).size() != 1) continue;
+      if (journal::newest_copies(kind, pages, page, read).size() != 1) continue;
       JournalFinding finding;
       finding.file = name;
       finding.offset = page * kSectorBytes;

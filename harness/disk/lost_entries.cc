@@ -36,8 +36,8 @@ class Remnants {
       if (sector) {
         const auto batch = journal::decode_identity_sector(sector->span());
         const auto header = journal::decode_record_header(sector->span());
-        if (batch && belongs(*batch, sequence, at)) add(*batch);
-        if (header && belongs(*header, sequence, at)) {
+        if (batch && is_in_place(*batch, stamp_, sequence, at)) add(*batch);
+        if (header && is_in_place(*header, stamp_, sequence, at)) {
           bytes = journal::record_bytes(header->identity.size);
           add(*header, file.read(at, bytes));
         }
@@ -61,12 +61,6 @@ class Remnants {
   Lsn mark() const { return mark_; }
 
  private:
-  template <class Sector>
-  bool belongs(const Sector& sector, std::uint64_t sequence, std::uint64_t at) const {
-    return sector.stamp.cluster == stamp_.cluster && sector.stamp.node == stamp_.node &&
-           sector.file_sequence == sequence && sector.offset == at;
-  }
-
   void add(const IdentitySector& batch) {
     mark_ = std::max(mark_, batch.synced);
     const auto [known, fresh] = batches_.emplace(batch.first_lsn, batch.previous_lsn);

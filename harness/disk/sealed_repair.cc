@@ -63,7 +63,7 @@ std::expected<std::vector<SealedRepair>, std::string> repair_sealed_files(const 
     const std::string name = text_of(file.seal.summary.name());
     const std::filesystem::path path = std::filesystem::path(directory) / name;
     const segments::Stamp& stamp = file.seal.stamp;
-    if (stamp.cluster != owner.cluster || stamp.node != owner.node) {
+    if (!same_owner(stamp, owner)) {
       std::error_code error;
       if (!dry) std::filesystem::rename(path, std::filesystem::path(directory) / (kAside + name), error);
       if (error) return std::unexpected(path.string() + " cannot be renamed (" + error.message() + ")");

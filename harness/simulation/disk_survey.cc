@@ -29,15 +29,17 @@ std::uint64_t pages_of_table(const sim::Disk& disk, const std::string& name) {
   return disk.durable_pages(name) / journal::kPageSectors;
 }
 
-std::vector<journal::Page> copies_of(const sim::Disk& disk, const std::string& name, std::uint64_t page) {
-  return journal::newest_copies(pages_of_table(disk, name), page, [&](std::uint64_t at) {
+std::vector<journal::Page> copies_of(const sim::Disk& disk, journal::PageKind kind, std::uint64_t page) {
+  const std::string name = table_name(kind);
+  return journal::newest_copies(kind, pages_of_table(disk, name), page, [&](std::uint64_t at) {
     return journal::decode_page(sector_at(disk, {name, at / kSectorBytes}));
   });
 }
 
-void survey_table(const sim::Disk& disk, const std::string& name, std::vector<DiskItem>& items) {
+void survey_table(const sim::Disk& disk, journal::PageKind kind, std::vector<DiskItem>& items) {
+  const std::string name = table_name(kind);
   for (std::uint64_t page = 0; page < pages_of_table(disk, name); ++page) {
-    const std::vector<journal::Page> copies = copies_of(disk, name, page);
+    const std::vector<journal::Page> copies = copies_of(disk, kind, page);
     const Exposure exposure = copies.size() > 1 ? Exposure::masked : Exposure::forgetful;
     for (const journal::Page& copy : copies)
       items.push_back({name, copy.offset / kSectorBytes, 1, exposure, 0, false});
@@ -47,7 +49,7 @@ void survey_table(const sim::Disk& disk, const std::string& name, std::vector<Di
 // Where the journal begins, by the newest page of the superblock.
 journal::Front front_of(const sim::Disk& disk) {
   if (pages_of_table(disk, "superblock") == 0) return {};
-  const std::vector<journal::Page> copies = copies_of(disk, "superblock", 0);
+  const std::vector<journal::Page> copies = copies_of(disk, journal::PageKind::superblock, 0);
   if (copies.empty()) return {};
   const auto content = journal::decode_superblock(copies[0].content);
   return content ? content->front : journal::Front();
@@ -180,7 +182,7 @@ void survey_sealed(const sim::Disk& disk, std::vector<DiskItem>& items) {
 
 std::vector<DiskItem> survey_disk(const sim::Disk& disk) {
   std::vector<DiskItem> items;
-  for (const char* table : {"hardstate", "manifest", "superblock"}) survey_table(disk, table, items);
+  for (const journal::PageKind kind : journal::kPageKinds) survey_table(disk, kind, items);
   survey_sealed(disk, items);
   const journal::Front front = front_of(disk);
   const std::vector<Batch> batches = batches_of(disk, front.file_sequence, items);

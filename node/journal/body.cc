@@ -47,8 +47,7 @@ std::expected<Bytes, RecoveryError> verify_record(const Bytes& record, const Sta
                                                             : RecoveryError::Code::rot,
                  std::string("a record is ") + name_of(header.error()));
   }
-  if (header->stamp.cluster != stamp.cluster || header->stamp.node != stamp.node ||
-      header->stamp.incarnation > stamp.incarnation) {
+  if (!same_owner(header->stamp, stamp) || header->stamp.incarnation > stamp.incarnation) {
     return error(RecoveryError::Code::foreign, "a record belongs to another node");
   }
   if (header->file_sequence != at.file_sequence || header->offset != at.offset || header->group != group ||

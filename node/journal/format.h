@@ -38,6 +38,10 @@ struct Stamp {
   Incarnation incarnation;  // of the life that wrote them
   bool operator==(const Stamp&) const = default;
 };
+// Of one node, in whichever lives.
+[[nodiscard]] constexpr bool same_owner(const Stamp& a, const Stamp& b) {
+  return a.cluster == b.cluster && a.node == b.node;
+}
 
 // Where a body lies.
 struct Location {
@@ -45,6 +49,11 @@ struct Location {
   std::uint64_t offset = 0;         // of the record's header, bytes
   bool operator==(const Location&) const = default;
 };
+// Of a file's header or an identity sector: it says that this node has written it here.
+[[nodiscard]] bool is_in_place(const auto& sector, const Stamp& own, std::uint64_t file_sequence,
+                               std::uint64_t offset) {
+  return same_owner(sector.stamp, own) && sector.file_sequence == file_sequence && sector.offset == offset;
+}
 
 // How far the batches before some place reach: what the next one there follows.
 struct BatchEnd {

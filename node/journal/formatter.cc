@@ -63,9 +63,9 @@ void Formatter::start(node::DiskQueue& out) {
   }
   std::vector<std::vector<std::byte>> states(options_.hard_state_pages, encode_hard_states({}));
   if (past_ == Past::lost) states[0] = encode_hard_states({{GroupId(0), {{}, {}, true}}});
-  tables_.push_back({PageKind::hard_state, "hardstate", out.new_file(), std::move(states)});
-  tables_.push_back({PageKind::manifest, "manifest", out.new_file(), std::move(*contents)});
-  superblock_ = {PageKind::superblock, "superblock", out.new_file(), {encode_superblock(stamp_.incarnation)}};
+  tables_.push_back({PageKind::hard_state, out.new_file(), std::move(states)});
+  tables_.push_back({PageKind::manifest, out.new_file(), std::move(*contents)});
+  superblock_ = {PageKind::superblock, out.new_file(), {encode_superblock(stamp_.incarnation)}};
   step_ = Step::listing;
   io::DiskRequest list;
   list.verb = io::DiskVerb::list;
@@ -76,7 +76,7 @@ void Formatter::create(const TableFile& table, node::DiskQueue& out) {
   io::DiskRequest request;
   request.verb = io::DiskVerb::create;
   request.file = table.file;
-  request.name = table.name;
+  request.name = table_name(table.kind);
   request.length = table.contents.size() * kPageSectors * kSectorBytes;
   submit(std::move(request), out);
 }

@@ -53,7 +53,7 @@ std::optional<std::map<GroupId, HardState>> decode_hard_states(std::span<const s
 }
 
 HardStateTable::HardStateTable(const Stamp& stamp)
-    : table_(node::DiskOwner::hard_state, PageKind::hard_state, "hardstate", stamp) {}
+    : table_(node::DiskOwner::hard_state, PageKind::hard_state, stamp) {}
 
 void HardStateTable::recover(node::DiskQueue& out) { table_.recover(out); }
 bool HardStateTable::recovered() const { return read_; }

@@ -12,23 +12,18 @@ bool is_header(const Geometry& geometry, std::uint64_t offset) {
   return offset == 0 || offset == geometry.header_copy_at();
 }
 
-bool is_of_this_node(const Stamp& written, const Stamp& stamp) {
-  return written.cluster == stamp.cluster && written.node == stamp.node;
-}
-
 // Where no batch was written, or a crash left none, all that matters is that a boot can read the sector.
 bool holds(const Journal::Zone& zone, std::uint64_t offset, std::span<const std::byte> sector,
            const Stamp& stamp) {
   if (is_header(zone.geometry, offset)) {
     const auto header = decode_file_header(sector);
-    return header && is_of_this_node(header->stamp, stamp) && header->file_sequence == zone.file_sequence &&
-           header->offset == offset && header->geometry == zone.geometry;
+    return header && is_in_place(*header, stamp, zone.file_sequence, offset) &&
+           header->geometry == zone.geometry;
   }
   const auto slot = static_cast<std::uint32_t>(offset / kSectorBytes - 1);
   if (slot >= zone.identities || std::ranges::binary_search(zone.void_slots, slot)) return true;
   const auto batch = decode_identity_sector(sector);
-  return batch && is_of_this_node(batch->stamp, stamp) && batch->file_sequence == zone.file_sequence &&
-         batch->offset == offset;
+  return batch && is_in_place(*batch, stamp, zone.file_sequence, offset);
 }
 
 }  // namespace

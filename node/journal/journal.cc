@@ -365,7 +365,7 @@ std::uint64_t Journal::Impl::first_needed() const {
 }
 
 void Journal::Impl::open_superblock(node::DiskQueue& out) {
-  superblock_.emplace(node::DiskOwner::journal, PageKind::superblock, "superblock", stamp_);
+  superblock_.emplace(node::DiskOwner::journal, PageKind::superblock, stamp_);
   superblock_->recover(out);
 }
 

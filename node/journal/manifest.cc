@@ -72,8 +72,7 @@ std::uint32_t groups_max(const Options& options, const raft::Configuration& conf
   return static_cast<std::uint32_t>(std::min<std::size_t>({kGroupsMax, in_manifest, in_hard_states}));
 }
 
-Manifest::Manifest(const Stamp& stamp)
-    : table_(node::DiskOwner::manifest, PageKind::manifest, "manifest", stamp) {}
+Manifest::Manifest(const Stamp& stamp) : table_(node::DiskOwner::manifest, PageKind::manifest, stamp) {}
 
 void Manifest::recover(node::DiskQueue& out) { table_.recover(out); }
 bool Manifest::recovered() const { return read_; }

@@ -22,7 +22,23 @@ std::pair<std::uint64_t, Incarnation> rank_of(const Page& page) {
   return {page.generation, page.stamp.incarnation};
 }
 
+// A page that does not was misdirected: as good as damaged.
+bool belongs_at(const Page& page, PageKind kind, std::uint64_t pages, std::uint64_t offset) {
+  const std::uint64_t at = offset / kSectorBytes;
+  return page.kind == kind && page.offset == offset && page.page == at % pages &&
+         page.generation % 2 == at / pages / 2;
+}
+
 }  // namespace
+
+const char* table_name(PageKind kind) {
+  switch (kind) {
+    case PageKind::superblock: return "superblock";
+    case PageKind::hard_state: return "hardstate";
+    case PageKind::manifest: return "manifest";
+  }
+  std::unreachable();
+}
 
 void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out) {
   REEL_ASSERT(page.generation > 0 && page.content.size() <= kPageContentMax);
@@ -77,13 +93,13 @@ std::expected<Page, DecodeError> decode_page(std::span<const std::byte> sector) 
   return page;
 }
 
-std::vector<Page> newest_copies(std::uint64_t pages, std::uint64_t page,
+std::vector<Page> newest_copies(PageKind kind, std::uint64_t pages, std::uint64_t page,
                                 const std::function<std::expected<Page, DecodeError>(std::uint64_t)>& read) {
   std::vector<Page> newest;
   for (std::uint64_t place = 0; place < kPageSectors; ++place) {
     const std::uint64_t at = page_at(pages, page, place / 2, place % 2);
     auto found = read(at);
-    if (!found || found->offset != at) continue;
+    if (!found || !belongs_at(*found, kind, pages, at)) continue;
     if (!newest.empty() && rank_of(*found) > rank_of(newest[0])) newest.clear();
     if (newest.empty() || (rank_of(*found) == rank_of(newest[0]) && found->content == newest[0].content))
       newest.push_back(std::move(*found));
@@ -111,8 +127,8 @@ std::vector<io::DiskRequest> first_generation(PageKind kind, const Stamp& stamp,
   return writes;
 }
 
-PageTable::PageTable(node::DiskOwner owner, PageKind kind, std::string name, const Stamp& stamp)
-    : owner_(owner), kind_(kind), name_(std::move(name)), stamp_(stamp) {}
+PageTable::PageTable(node::DiskOwner owner, PageKind kind, const Stamp& stamp)
+    : owner_(owner), kind_(kind), name_(table_name(kind)), stamp_(stamp) {}
 
 void PageTable::refuse(RecoveryError error) {
   if (!error_) error_ = std::move(error);
@@ -210,12 +226,8 @@ void PageTable::on_sector(std::uint64_t offset, std::span<const std::byte> secto
   if (stamp_.incarnation.value != 0 && page->stamp.incarnation > stamp_.incarnation) {
     return fail_recovery(Code::inconsistent, "a page is newer than the superblock");
   }
-  const std::uint64_t pages = pages_.size();
-  const std::uint64_t at = offset / kSectorBytes;
-  const bool in_place = page->kind == kind_ && page->offset == offset && page->page == at % pages &&
-                        page->generation % 2 == at / pages / 2;
-  if (!in_place) return;  // misdirected: as good as damaged
-  std::optional<Page>& known = copies_[at].page;
+  if (!belongs_at(*page, kind_, pages_.size(), offset)) return;
+  std::optional<Page>& known = copies_[offset / kSectorBytes].page;
   if (!known || rank_of(*page) > rank_of(*known)) known = std::move(*page);
 }
 
@@ -372,8 +384,8 @@ bool PageTable::holds(std::uint64_t offset, std::span<const std::byte> sector) c
   const std::uint64_t expected = at / pages_.size() / 2 == newest % 2 ? newest : newest - 1;
   const auto page = decode_page(sector);
   if (!page) return expected == 0 && page.error() == DecodeError::empty;
-  return page->kind == kind_ && page->stamp.cluster == stamp_.cluster && page->stamp.node == stamp_.node &&
-         page->page == at % pages_.size() && page->offset == offset && page->generation == expected;
+  return same_owner(page->stamp, stamp_) && belongs_at(*page, kind_, pages_.size(), offset) &&
+         page->generation == expected;
 }
 
 // Each round writes over the older generation. What a crash has torn there is written anew, too, and is no damage.

@@ -16,6 +16,7 @@
 // need be. A boot that found only the older generation whole would forget what the newer one had promised.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <optional>
@@ -31,6 +32,9 @@
 namespace reel::journal {
 
 enum class PageKind : std::uint32_t { superblock = 1, hard_state = 2, manifest = 3 };
+inline constexpr std::array kPageKinds{PageKind::hard_state, PageKind::manifest, PageKind::superblock};
+// The name of its file.
+[[nodiscard]] const char* table_name(PageKind kind);
 
 inline constexpr std::size_t kPageHeadBytes = 72;
 inline constexpr std::size_t kPageContentMax = kSectorBytes - kPageHeadBytes - 16;
@@ -56,7 +60,7 @@ void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out);
 // For whoever looks at a table from outside: the whole copies of what a boot would choose for this page; none, one or two. `read`
 // gives the page that lies at an offset, if it is whole.
 [[nodiscard]] std::vector<Page> newest_copies(
-    std::uint64_t pages, std::uint64_t page,
+    PageKind kind, std::uint64_t pages, std::uint64_t page,
     const std::function<std::expected<Page, DecodeError>(std::uint64_t)>& read);
 // The first generation of a whole new table, as two writes for a file of zeros (Formatter).
 [[nodiscard]] std::vector<io::DiskRequest> first_generation(
@@ -65,7 +69,7 @@ void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out);
 class PageTable {
  public:
   // cluster or node 0 in `stamp`: take what the pages say.
-  PageTable(node::DiskOwner owner, PageKind kind, std::string name, const Stamp& stamp);
+  PageTable(node::DiskOwner owner, PageKind kind, const Stamp& stamp);
 
   void recover(node::DiskQueue& out);
   bool recovered() const { return step_ == Step::ready; }
@@ -100,7 +104,7 @@ class PageTable {
  private:
   enum class Step : std::uint8_t { idle, opening, reading, reading_again, healing, ready };
   struct Copy {
-    bool device_error = false;
+    bool device_error = false;  // in either pass: the other one alone may be a misread
     std::optional<Page> page;
   };
   struct Slot {

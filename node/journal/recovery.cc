@@ -3,6 +3,7 @@
 #include "io/ports/assert.h"
 #include "node/journal/file_maker.h"
 #include "node/journal/journal.h"
+#include "node/journal/log_replay.h"
 #include "node/journal/patience.h"
 #include "node/journal/verdict.h"
 
@@ -61,122 +62,6 @@ class Chain {
   BatchEnd follows_;  // in files that were given back
   std::vector<Found*> kept_;
 };
-
-// The log of one group, record by record. The front of the journal may be gone, and with it records that the log does not need:
-// so it begins with the first entry that is there, and again behind a gap that the manifest explains.
-class Replay {
- public:
-  Replay(GroupLog& log, Index first, bool front_is_gone)
-      : log_(log), first_(first), front_is_gone_(front_is_gone) {}
-
-  // An error is a sentence.
-  std::optional<std::string> add(const RecordIdentity& record, Lsn lsn, Location at,
-                                 std::optional<Damage> damage) {
-    const bool begins = log_.last_lsn == Lsn() && front_is_gone_;
-    if (!begins && record.previous != log_.last_lsn) return "a record does not follow its group's last one";
-    log_.last_lsn = lsn;
-    switch (record.kind) {
-      case RecordKind::entry: return append(record, lsn, at, damage);
-      case RecordKind::truncation: return truncate(record.identity.index);
-      case RecordKind::repair: return repair(record, at, damage);
-    }
-    return "a record of no kind";
-  }
-
- private:
-  bool begun() const { return log_.first != Index(); }
-  void begin(Index index) {
-    const Lsn last = log_.last_lsn;
-    log_ = {};
-    log_.first = index;
-    log_.last_lsn = last;
-  }
-
-  std::optional<std::string> append(const RecordIdentity& record, Lsn lsn, Location at,
-                                    std::optional<Damage> damage) {
-    const Index index = record.identity.index;
-    const Index next = log_.first + log_.entries.size();
-    // A snapshot may take the place of a log that ends in other terms than what follows it.
-    const bool other =
-        index == next && !log_.entries.empty() && record.identity.term < log_.entries.back().term;
-    if (!begun() || ((index > next || other) && index <= first_)) {
-      begin(index);
-    } else if (index != next) {
-      return "an entry does not follow its group's last one";
-    }
-    if (!log_.entries.empty() && record.identity.term < log_.entries.back().term)
-      return "terms fall in a group's log";
-    if (log_.starts.empty() || log_.starts.back().file_sequence != at.file_sequence)
-      log_.starts.push_back({at.file_sequence, index, lsn});
-    log_.entries.push_back(record.identity);
-    log_.locations.push_back(at);
-    if (damage) log_.damages.push_back(*damage);
-    if (record.identity.kind == EntryKind::configuration)
-      log_.configurations.emplace_back(index, record.configuration);
-    return std::nullopt;
-  }
-
-  std::optional<std::string> truncate(Index index) {
-    if (begun() && index < log_.first && !front_is_gone_) return "a record lies before its group's log";
-    if (index == first_) log_.before = EntryId();  // what follows was written after that, behind the base
-    if (!begun() || index < log_.first) begin(index);
-    const std::uint64_t position = index - log_.first;
-    if (position < log_.entries.size()) {
-      log_.entries.resize(position);
-      log_.locations.resize(position);
-    }
-    const auto cut = [index](auto& list, auto index_of) {
-      while (!list.empty() && index_of(list.back()) >= index) list.pop_back();
-    };
-    cut(log_.configurations, [](const auto& entry) { return entry.first; });
-    cut(log_.damages, [](const Damage& damage) { return damage.index; });
-    cut(log_.starts, [](const LogStart& start) { return start.index; });
-    return std::nullopt;
-  }
-
-  std::optional<std::string> repair(const RecordIdentity& record, Location at, std::optional<Damage> damage) {
-    const Index index = record.identity.index;
-    if (front_is_gone_ && (!begun() || index < log_.first)) return std::nullopt;  // of what is forgotten
-    const std::uint64_t position = index - log_.first;
-    if (index < log_.first || position >= log_.entries.size() || log_.entries[position] != record.identity)
-      return "a repair is of another entry than its group's log has";
-    if (damage) return std::nullopt;  // it came to nothing: the old place counts, whatever is there
-    log_.locations[position] = at;
-    std::erase_if(log_.damages, [index](const Damage& known) { return known.index == index; });
-    return std::nullopt;
-  }
-
-  GroupLog& log_;
-  Index first_;
-  bool front_is_gone_;
-};
-
-// What lies before `first` is forgotten. False if something from there on is missing.
-bool begin_at(GroupLog& log, Index first) {
-  if (log.first == Index()) log.first = first;
-  if (log.first > first) return false;
-  const auto count =
-      static_cast<std::ptrdiff_t>(std::min<std::uint64_t>(first - log.first, log.entries.size()));
-  if (log.before) {
-    log.before.reset();
-  } else if (count > 0 && log.first + static_cast<std::uint64_t>(count) == first) {
-    log.before = log.entries[static_cast<std::size_t>(count) - 1].id();
-  }
-  log.entries.erase(log.entries.begin(), log.entries.begin() + count);
-  log.locations.erase(log.locations.begin(), log.locations.begin() + count);
-  std::erase_if(log.configurations, [first](const auto& entry) { return entry.first < first; });
-  std::erase_if(log.damages, [first](const Damage& damage) { return damage.index < first; });
-  while (log.starts.size() > 1 && log.starts[1].index <= first) log.starts.erase(log.starts.begin());
-  if (log.entries.empty()) log.starts.clear();
-  log.first = first;
-  return true;
-}
-
-// Of a header or an identity sector: it says that it was written here.
-bool is_in_place(const auto& sector, const Stamp& own, const JournalFile& file, std::uint64_t offset) {
-  return sector.stamp.cluster == own.cluster && sector.stamp.node == own.node &&
-         sector.file_sequence == file.sequence && sector.offset == offset;
-}
 
 // Never written, or in a life of this file that is over.
 bool is_unused(const std::expected<IdentitySector, DecodeError>& batch, const JournalFile& file) {
@@ -491,8 +376,8 @@ void Recovery::Impl::on_header(const Op& op, const io::DiskResult& result, node:
     return;
   }
   const auto header = decode_file_header(result.data.span());
-  if (doubted(op, header && is_in_place(*header, stamp_, file.journal, op.offset))) return;
-  if (header && (header->stamp.cluster != stamp_.cluster || header->stamp.node != stamp_.node)) {
+  if (doubted(op, header && is_in_place(*header, stamp_, file.journal.sequence, op.offset))) return;
+  if (header && !same_owner(header->stamp, stamp_)) {
     return fail_at(Code::foreign, "this file belongs to another cluster or node", op.file, op.offset);
   }
   // One header of another file may have been misdirected; two say that the file is another one.
@@ -576,7 +461,7 @@ void Recovery::Impl::on_identity(std::size_t file, std::uint32_t slot, std::span
     return fail_at(newer ? Code::unsupported : Code::inconsistent,
                    std::string("an identity sector is ") + name_of(batch.error()), file, offset);
   }
-  if (batch->stamp.cluster != stamp_.cluster || batch->stamp.node != stamp_.node) {
+  if (!same_owner(batch->stamp, stamp_)) {
     return fail_at(Code::foreign, "an identity sector belongs to another cluster or node", file, offset);
   }
   if (batch->file_sequence != journal.sequence || batch->offset != offset) {
@@ -604,7 +489,7 @@ bool Recovery::Impl::believed(File& file, std::uint32_t slot,
                               const std::expected<IdentitySector, DecodeError>& batch) {
   Looks& looks = file.looks[slot];
   REEL_ASSERT(!looks.believed);
-  if (batch && is_in_place(*batch, stamp_, file.journal, file.journal.geometry.identity_at(slot))) {
+  if (batch && is_in_place(*batch, stamp_, file.journal.sequence, file.journal.geometry.identity_at(slot))) {
     if (looks.unused || looks.wrong) ++recovered_.misreads;
     looks.believed = true;
   } else {
@@ -759,7 +644,7 @@ void Recovery::Impl::build_logs() {
       const auto marks = marks_.find(record.group);
       const Index first = marks == marks_.end() ? Index() : marks->second.first;
       const Location at{sector.file_sequence, record.body_offset};
-      Replay replay(it->second, first, front_.file_sequence > 1);
+      LogReplay replay(it->second, first, front_.file_sequence > 1);
       if (auto problem = replay.add(record, lsn, at, damage_of(*batch, i))) {
         return fail_at(Code::inconsistent, *problem, batch->file, sector.offset);
       }

@@ -33,8 +33,7 @@ std::optional<StoredSuperblock> decode_superblock(std::span<const std::byte> con
 }
 
 Superblock::Superblock(io::ClusterId cluster, NodeId node)
-    : table_(node::DiskOwner::superblock, PageKind::superblock, "superblock",
-             Stamp{cluster, node, Incarnation(0)}) {}
+    : table_(node::DiskOwner::superblock, PageKind::superblock, Stamp{cluster, node, Incarnation(0)}) {}
 
 void Superblock::start(node::DiskQueue& out) { table_.recover(out); }
 

@@ -196,7 +196,6 @@ class Formatter {
   };
   struct TableFile {
     PageKind kind{};
-    std::string name;
     io::FileId file;
     std::vector<std::vector<std::byte>> contents;
   };

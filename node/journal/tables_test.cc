@@ -138,13 +138,25 @@ void fail_at(TestDisk& disk, std::uint64_t offset, bool writes_too) {
 }
 
 // Of its first page.
-std::vector<Page> newest_of(const TestDisk& disk, const std::string& name) {
+std::vector<Page> newest_of(const TestDisk& disk, PageKind kind) {
+  const std::string name = table_name(kind);
   const TestDisk::Image image = disk.image();
   const auto& sectors = image.at(name).sectors;
-  return newest_copies(image.at(name).size / kSectorBytes / kPageSectors, 0, [&](std::uint64_t at) {
+  return newest_copies(kind, image.at(name).size / kSectorBytes / kPageSectors, 0, [&](std::uint64_t at) {
     const auto found = sectors.find(at / kSectorBytes);
     return found == sectors.end() ? std::unexpected(DecodeError::empty) : decode_page(found->second.span());
   });
+}
+
+// Could a page of another table, misdirected to the same offset, pass for the newest one with whoever looks from outside?
+TEST(PageTable, APageOfAnotherTableIsNoCopy) {
+  const auto copies = newest_copies(PageKind::hard_state, 1, 0, [](std::uint64_t at) {
+    const bool is_own = at >= page_at(1, 0, 1, 0);
+    return Page{
+        is_own ? PageKind::hard_state : PageKind::manifest, test_stamp(1), 0, at, is_own ? 1u : 2u, {}};
+  });
+  ASSERT_EQ(copies.size(), 2u);
+  EXPECT_EQ(copies[0].generation, 1u);
 }
 
 // Could a boot that finds half a save in the page cache write over the last durable one, and a power loss then take both?
@@ -173,8 +185,8 @@ TEST(HardStateTable, HalfASaveThatWasUnreadableStaysUndone) {
     fail_at(disk, save_five_and_half_of_six(disk, queue), stops);
     EXPECT_EQ(open_states(disk, queue, 2)->error().has_value(), stops);
     disk.fault = {};
-    EXPECT_EQ(newest_of(disk, "hardstate").size(), stops ? 1u : 2u);
-    EXPECT_EQ(newest_of(disk, "hardstate").at(0).stamp.incarnation, Incarnation(2));
+    EXPECT_EQ(newest_of(disk, PageKind::hard_state).size(), stops ? 1u : 2u);
+    EXPECT_EQ(newest_of(disk, PageKind::hard_state).at(0).stamp.incarnation, Incarnation(2));
     const auto table = open_states(disk, queue, 3);
     ASSERT_FALSE(table->error().has_value()) << table->error()->text;
     EXPECT_EQ(table->get(GroupId(1)).term, Term(5));
@@ -551,7 +563,7 @@ TEST(Superblock, KeepsTheFrontOfTheJournal) {
   EXPECT_FALSE(decode_superblock(encode_superblock(Incarnation(3), {1, front.follows})).has_value());
   TestDisk disk(formatted(small_options()));
   node::DiskQueue queue;
-  PageTable table(node::DiskOwner::journal, PageKind::superblock, "superblock", test_stamp(1));
+  PageTable table(node::DiskOwner::journal, PageKind::superblock, test_stamp(1));
   table.recover(queue);
   run_to_end(table, disk, queue);
   table.put(0, encode_superblock(Incarnation(0), front));
@@ -570,7 +582,7 @@ TEST(Superblock, TwoHalvesInTheNameOfOneLifeBecomeOne) {
     TestDisk disk(formatted(small_options()));
     node::DiskQueue queue;
     ASSERT_TRUE(boot(disk, kTestCluster, kTestNode).has_value());
-    PageTable table(node::DiskOwner::journal, PageKind::superblock, "superblock", test_stamp(1));
+    PageTable table(node::DiskOwner::journal, PageKind::superblock, test_stamp(1));
     table.recover(queue);
     run_to_end(table, disk, queue);
     table.put(0, encode_superblock(Incarnation(1), {7, {{1, 2}, Lsn(900), 30}}));
@@ -579,7 +591,7 @@ TEST(Superblock, TwoHalvesInTheNameOfOneLifeBecomeOne) {
     const auto stopped = boot(disk, kTestCluster, kTestNode);
     ASSERT_TRUE(!stopped && stopped.error().code == Code::io);
     disk.fault = {};
-    const std::vector<Page> chosen = newest_of(disk, "superblock");
+    const std::vector<Page> chosen = newest_of(disk, PageKind::superblock);
     ASSERT_EQ(chosen.size(), 1u);
     const Front front = decode_superblock(chosen[0].content).value().front;
     EXPECT_EQ(front == Front(), copy == 1);
@@ -593,7 +605,7 @@ TEST(Superblock, TwoHalvesInTheNameOfOneLifeBecomeOne) {
 TEST(Superblock, ContentThatNoVersionWritesIsForPeopleToJudge) {
   TestDisk disk(formatted(small_options()));
   node::DiskQueue queue;
-  PageTable table(node::DiskOwner::journal, PageKind::superblock, "superblock", test_stamp(1));
+  PageTable table(node::DiskOwner::journal, PageKind::superblock, test_stamp(1));
   table.recover(queue);
   run_to_end(table, disk, queue);
   table.put(0, encode_superblock(Incarnation(7), {}));  // its page is of another life

@@ -45,7 +45,7 @@ inline TestDisk::Image formatted(const Options& options, std::vector<GroupManife
 
 // Where the journal of a disk begins, durably. Before the first file was given back there is nothing to read.
 inline Front front_of(TestDisk& disk, node::DiskQueue& queue) {
-  PageTable table(node::DiskOwner::superblock, PageKind::superblock, "superblock",
+  PageTable table(node::DiskOwner::superblock, PageKind::superblock,
                   {kTestCluster, kTestNode, Incarnation(0)});
   const auto sectors = disk.image()["superblock"].sectors;
   const bool given_back = std::any_of(sectors.begin(), sectors.end(), [](const auto& sector) {

@@ -67,10 +67,6 @@ void FileCheck::judge(Verdict verdict, node::DiskQueue& out) {
   submit(Step::closing, out);
 }
 
-bool FileCheck::is_own(const Seal& seal) const {
-  return seal.stamp.cluster == stamp_.cluster && seal.stamp.node == stamp_.node;
-}
-
 bool FileCheck::is_in_place(const Seal& seal, std::uint64_t offset) const {
   return seal.offset == offset && seal.file_bytes == file_bytes_ && seal.summary.name() == name_;
 }
@@ -84,7 +80,7 @@ std::expected<Seal, Problem> FileCheck::seal_in(const io::DiskResult& result, st
     return std::unexpected(seal.error() == DecodeError::unsupported ? Problem::unsupported
                                                                     : Problem::damaged);
   }
-  if (!is_own(*seal)) return std::unexpected(Problem::foreign);
+  if (!same_owner(seal->stamp, stamp_)) return std::unexpected(Problem::foreign);
   if (!is_in_place(*seal, offset))
     return std::unexpected(Problem::damaged);  // misdirected, renamed or cut off
   return std::move(*seal);
@@ -120,7 +116,8 @@ void FileCheck::on_last(const io::DiskResult& result, node::DiskQueue& out) {
   const bool others = seal.error() == Problem::unsupported || seal.error() == Problem::foreign;
   if (first_ == Problem::missing && !others) {
     auto draft = decode_draft(result.data.span());
-    const bool stays = draft && is_own(*draft) && is_in_place(*draft, file_bytes_ - kSectorBytes);
+    const bool stays =
+        draft && same_owner(draft->stamp, stamp_) && is_in_place(*draft, file_bytes_ - kSectorBytes);
     return stays ? judge(Draft{std::move(*draft)}, out) : judge(Unfinished{}, out);
   }
   judge(seal.error() == Problem::missing ? first_ : seal.error(), out);

@@ -59,7 +59,6 @@ class FileCheck {
   };
   void submit(Step step, node::DiskQueue& out);
   void judge(Verdict verdict, node::DiskQueue& out);
-  bool is_own(const Seal& seal) const;
   bool is_in_place(const Seal& seal, std::uint64_t offset) const;
   std::expected<Seal, Problem> seal_in(const io::DiskResult& result, std::uint64_t offset) const;
   bool doubted(Problem problem, node::DiskQueue& out);
