@@ -100,10 +100,10 @@ void Faults::strike_among(const FaultProgram& program, std::uint64_t strike, io:
                         world_.decisions().one_in({Choice::fault_target, place_of(program, 7), 0, strike}, 3);
   const std::uint64_t end = first.page + sectors;
   const std::vector<DiskItem> all = items_of(node);
-  std::vector<DiskItem> items = all;
-  std::erase_if(items, [&](const DiskItem& item) {
-    return !(item.bulk || anything) || item.file != first.file || item.first_sector >= end ||
-           item.first_sector + item.sectors <= first.page;
+  std::vector<DiskItem> items;
+  std::ranges::copy_if(all, std::back_inserter(items), [&](const DiskItem& item) {
+    return (item.bulk || anything) && item.file == first.file && item.first_sector < end &&
+           item.first_sector + item.sectors > first.page;
   });
   if (items.empty()) return;
   const ChoiceKey key{Choice::fault_target, place_of(program, 6), 0, strike};

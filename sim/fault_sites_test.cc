@@ -133,8 +133,8 @@ TEST(FaultSites, WhatIsBeingReadRotsIfTheLedgerAllowsIt) {
   }
 }
 
-TEST(FaultSites, TheSameSectorIsMisreadOnlyOnce) {
-  // Misreads could follow each other until they are damage, which the ledger has not granted.
+TEST(FaultSites, AReadIsMisreadJustThen) {
+  // The strike could miss the sector that is being read.
   Routine routine(1, "disk.stale_read requests=1");
   routine.world.disk(kBusy).install("usual", std::vector<std::byte>(io::kSectorBytes, std::byte{1}));
   routine.usual = open;

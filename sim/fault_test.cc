@@ -339,6 +339,42 @@ TEST(Faults, DamageSparesAQuorumAndRefusalsAreCounted) {
   }
 }
 
+void describe_as_forgetful(Disks& run) {
+  run.ledger.describe_disks([&run](NodeId node) {
+    std::vector<DiskItem> items;
+    for (const DiskSector& sector : run.world.disk(node).settled_sectors()) {
+      items.push_back({sector.file, sector.page, 1, Exposure::forgetful, 0, true});
+    }
+    return items;
+  });
+}
+
+TEST(Faults, WhatShowsSparesNothing) {
+  // The sectors whose loss nobody could tell could be spared misreads and errors, too: there a boot must doubt most.
+  for (const FaultKind kind :
+       {FaultKind::disk_stale_read, FaultKind::disk_misdirect_read, FaultKind::disk_latent}) {
+    FaultPlan plan;
+    plan.programs = {program_of(kind, 200, 4000)};
+    Disks run(plan);
+    describe_as_forgetful(run);
+    run.world.run_for(io::milliseconds(4500));
+    EXPECT_GT(run.world.counters()[kind].fired, 0u) << name_of(kind);
+  }
+}
+
+TEST(Faults, TheSameSectorIsMisreadOnlyOnce) {
+  // Misreads could follow each other until they are damage, which the ledger has not granted.
+  FaultPlan plan;
+  plan.programs = {program_of(FaultKind::disk_stale_read, 200, 4000)};
+  plan.programs[0].targets = {kNodes[0]};
+  Disks run(plan);
+  run.ledger.describe_disks(
+      [](NodeId) { return std::vector<DiskItem>{{"f1-1", 0, 1, Exposure::forgetful, 0, true}}; });
+  run.world.run_for(io::milliseconds(4500));
+  EXPECT_EQ(run.world.counters()[FaultKind::disk_stale_read].fired, 1u);
+  EXPECT_GT(run.world.counters()[FaultKind::disk_stale_read].downgraded, 0u);
+}
+
 TEST(Faults, NobodyMayForget) {
   // Damage that a node takes for a write that never ended could be done: then an acknowledgement is forgotten, and the
   // data that depended on it may be lost by right.
@@ -351,13 +387,7 @@ TEST(Faults, NobodyMayForget) {
       plan.programs.back().id = ++id;
     }
     Disks run(plan, mode);
-    run.ledger.describe_disks([&run](NodeId node) {
-      std::vector<DiskItem> items;
-      for (const DiskSector& sector : run.world.disk(node).settled_sectors()) {
-        items.push_back({sector.file, sector.page, 1, Exposure::forgetful, 0, true});
-      }
-      return items;
-    });
+    describe_as_forgetful(run);
     run.world.run_for(io::milliseconds(4500));
     EXPECT_EQ(run.world.counters().fired_total(), 0u);
     EXPECT_GT(run.world.counters()[FaultKind::disk_rot].downgraded, 0u);
