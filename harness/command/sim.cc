@@ -14,6 +14,7 @@
 #include "harness/process/interruption.h"
 #include "harness/process/progress.h"
 #include "harness/replay/exploration.h"
+#include "harness/replay/other_worlds.h"
 #include "harness/replay/recording.h"
 
 namespace reel::harness {
@@ -23,6 +24,7 @@ struct SimCommand {
   SimulationFlags flags;
   SeedFlags which;
   std::string like;
+  std::uint64_t worlds = 0;
   std::string seeds;
   double minutes = 0;
   std::uint32_t jobs = 0;
@@ -237,12 +239,25 @@ Exit SimCommand::run_like() const {
   if (is_exploration(*model)) refuse(like + " is a counterexample of an exploration: `reel replay` plays it");
   const auto options = options_of(*model);
   if (!options) refuse(like + ": " + options.error());
-  return run_one(*options, model->overrides);
+  Trial trial{*options, model->overrides};
+  if (worlds > 0) {
+    // What a shrinker has left is no fair world, and may well be stuck in another way.
+    const std::string signature = model->failure ? signature_of(*model->failure) : "";
+    const auto failing = first_failing_world(
+        trial, signature, worlds, {.cpu_seconds_max = kRunCpuSecondsMax, .jobs = processes_of(jobs)},
+        [this](std::uint64_t done) { show(fmt::format("{} of {} worlds", done, worlds)); });
+    show_done();
+    if (failing) trial = *failing;
+    if (!failing && !json)
+      fmt::print("none of {} other worlds fails{}; its own:\n", worlds, model->failure ? " as it did" : "");
+  }
+  return run_one(trial.options, trial.overrides);
 }
 
 Exit SimCommand::run() const {
   if (!like.empty() && !of_the_run.empty())
     misuse("--like takes seed and options from its trace: leave out " + of_the_run);
+  if (like.empty() && worlds != 0) misuse("--worlds are those of a trace: give --like");
   if (trace.empty() && (!marks.empty() || last_events != 0))
     misuse("--mark and --last shape a recording: give --trace");
   if (!which.seed.empty() || !like.empty()) {
@@ -298,7 +313,7 @@ void add_sim(CLI::App& app, Run& run) {
   CLI::App* command = app.add_subcommand("sim", "Run seeded simulations of a whole cluster under faults");
   command->footer(
       "Example: reel sim --seeds 1..200 --jobs 2\n         reel sim --seed 7 --trace seven.trace\n"
-      "         reel sim --like failing.min.trace\n"
+      "         reel sim --like failing.min.trace --worlds 1000\n"
       "         reel sim --seeds 1..100000 --shard 2/3 --file two.campaign\n\n"
       "Exit status: 0 no failure, 1 safety was broken (or a fault was never noticed), 3 liveness, 4 the same "
       "seed\n"
@@ -312,6 +327,9 @@ void add_sim(CLI::App& app, Run& run) {
   command->add_option(
       "--like", state->like,
       "one run with the seed, options and decisions of this trace, whatever this build makes of them");
+  command->add_option("--worlds", state->worlds,
+                      "with --like: if it no longer fails, try it with up to so many other timings and "
+                      "draws; the first that fails is the run");
   command->add_option("--minutes", state->minutes, "stop starting seeds after this long");
   command->add_option("--jobs", state->jobs, "processes (default: one per core)");
   command->add_option("--shard", state->shard, "of the seeds, share I of N, as I/N")->capture_default_str();

@@ -1103,6 +1103,10 @@ class Files(Contract):
         self.assertIn(b"chain " + chain, self.succeeds("replay", again))
         for flag in ("--seed", "--seeds", "--nodes", "--junit"):
             self.refused(USAGE, ["--like", flag], "sim", "--like", shrunk, flag, 3)
+        said = self.succeeds("sim", "--like", shrunk, "--worlds", 3)
+        self.assertIn(b"none of 3 other worlds fails", said)
+        self.assertIn(b"chain " + chain, said)
+        self.refused(USAGE, "--like", "sim", "--seed", 1, "--worlds", 3)
 
     def test_time_travel(self):
         """Whoever looks into a run must see that run, and hear in one line what cannot be looked at."""

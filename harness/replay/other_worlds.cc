@@ -1,5 +1,7 @@
 #include "harness/replay/other_worlds.h"
 
+#include <algorithm>
+
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
 
@@ -10,6 +12,7 @@ namespace {
 constexpr io::Duration kShiftMin = io::microseconds(500);
 constexpr std::uint64_t kShiftDoublings = 8;
 constexpr std::uint64_t kFarTries = 100;
+constexpr std::uint64_t kWorldsPerJob = 16;  // that are made at once
 
 enum class Varied : std::uint64_t { distance, doublings, shift, all, program };
 
@@ -49,5 +52,23 @@ void OtherWorlds::learn(const Trial& candidate, const Trial& tried, bool failed)
 }
 
 bool OtherWorlds::is_rare() const { return !far_failed_ && far_in_vain_ >= kFarTries; }
+
+std::optional<Trial> first_failing_world(const Trial& trial, const std::string& signature,
+                                         std::uint64_t worlds, const TrialLimits& limits,
+                                         const std::function<void(std::uint64_t)>& progress) {
+  if (first_with(signature, {&trial, 1}, limits)) return trial;
+  Trial planned = trial;
+  if (!planned.options.cuts.plan)
+    planned.options.cuts.plan = Simulation(trial.options, trial.overrides).plan();
+  OtherWorlds others;
+  for (std::uint64_t done = 0; done < worlds;) {
+    std::vector<Trial> part(std::min(kWorldsPerJob * std::max(1u, limits.jobs), worlds - done));
+    for (Trial& each : part) each = others.next(planned);
+    if (const auto found = first_with(signature, part, limits)) return std::move(part[found->index]);
+    done += part.size();
+    progress(done);
+  }
+  return std::nullopt;
+}
 
 }  // namespace reel::harness

@@ -25,4 +25,10 @@ class OtherWorlds {
   std::uint64_t made_ = 0;
 };
 
+// A change of the code moves moments, too: a counterexample that passes need not be mended. This is the trial itself, or the first of
+// so many other worlds, that fails with this signature (as of first_with); nullopt if none does. `progress` hears how many were run.
+[[nodiscard]] std::optional<Trial> first_failing_world(const Trial& trial, const std::string& signature,
+                                                       std::uint64_t worlds, const TrialLimits& limits,
+                                                       const std::function<void(std::uint64_t)>& progress);
+
 }  // namespace reel::harness

@@ -4,6 +4,8 @@
 
 #include <set>
 
+#include "io/ports/assert.h"
+
 namespace reel::harness {
 namespace {
 
@@ -57,6 +59,36 @@ TEST(OtherWorlds, NearOnesOnlyShiftProgramsALittle) {
     }
     EXPECT_EQ(tried.options.cuts.plan, candidate.options.cuts.plan);
   }
+}
+
+// A counterexample that only misses its moment could pass for mended; or another failure could pass for it.
+TEST(OtherWorlds, BringBackAFailureThatHasMoved) {
+  Trial trial = trial_with("node.crash id=1 start=400000000 end=900000000 mean=100000000\n");
+  trial.options.nodes = 3;
+  trial.options.setting = Setting::calm;
+  trial.options.cuts.storm = io::seconds(1);
+  trial.options.cuts.requests = 1;
+  // Its bug: a boot at another time than in its own world.
+  std::set<io::Instant> boots;
+  const auto learn = [&boots](NodeId, io::Ports& ports) -> io::Ports& {
+    boots.insert(ports.clock.now().monotonic);
+    return ports;
+  };
+  ASSERT_FALSE(Simulation(trial.options, {}, learn).run().failure.has_value());
+  trial.between = [&boots](NodeId, io::Ports& ports) -> io::Ports& {
+    REEL_CHECK(boots.contains(ports.clock.now().monotonic));
+    return ports;
+  };
+  std::uint64_t tried = 0;
+  const auto search = [&tried](const Trial& from, const std::string& signature, std::uint64_t worlds) {
+    return first_failing_world(from, signature, worlds, {}, [&tried](std::uint64_t done) { tried = done; });
+  };
+  EXPECT_FALSE(search(trial, "", 0).has_value());
+  const std::optional<Trial> moved = search(trial, "", 20);
+  ASSERT_TRUE(moved.has_value());
+  EXPECT_TRUE(search(*moved, signature_of(run_trial(*moved, {}).failure), 0).has_value());
+  EXPECT_FALSE(search(trial, "another", 20).has_value());
+  EXPECT_EQ(tried, 20u);
 }
 
 }  // namespace

@@ -81,7 +81,7 @@ struct Found {
   std::size_t index = 0;
   TrialOutcome outcome;
 };
-// The first of them that fails with this signature, in their order; nullopt if none does. Those behind it may run, too,
+// The first of them that fails with this signature (empty: with any), in their order; nullopt if none does. Those behind it may run, too,
 // and are stopped.
 [[nodiscard]] std::optional<Found> first_with(const std::string& signature, std::span<const Trial> trials,
                                               const TrialLimits& limits);
