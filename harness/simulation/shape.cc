@@ -82,6 +82,7 @@ enum class Place : std::uint32_t {
   query_operations,
   machine_segment,
   alone,
+  group_guests,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -307,6 +308,12 @@ void draw_groups(Draw& draw, const SimulationOptions& options, Shape& shape) {
   shape.group_patience =
       io::milliseconds(static_cast<std::int64_t>(draw.log_range(Place::group_patience, 200, 3000)));
   shape.group_retention = alone && draw.permille(Place::group_retention, 400);
+  if (options.setting != Setting::calm && shape.group_members > 1 &&
+      draw.permille(Place::group_guests, 500)) {
+    shape.group_guests =
+        static_cast<std::uint32_t>(draw.range(Place::group_guests, 1, shape.group_members - 1, 1));
+    shape.group_visits = static_cast<std::uint32_t>(draw.range(Place::group_guests, 1, 6, 2));
+  }
 }
 
 void draw_views(Draw& draw, const SimulationOptions& options, Shape& shape) {

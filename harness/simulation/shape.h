@@ -121,6 +121,8 @@ struct Shape {
   std::uint32_t list_keys = 4;           // shared by all of them
   std::uint32_t list_outstanding = 4;    // submits of each at once
   std::uint32_t group_members = 0;       // of one reader group
+  std::uint32_t group_guests = 0;        // among them; one member stays
+  std::uint32_t group_visits = 0;        // of each guest
   std::uint32_t group_partitions = 0;    // that an operator creates for it
   std::uint32_t group_transactions = 0;  // to each of those
   io::Duration group_patience = io::seconds(1);

@@ -228,7 +228,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<QueryMemory>> query_memories_;
   RareCounts rare_counts_{};
   Rares rare_;                  // told apart by machine
-  bool group_is_read_ = false;  // a member of the reader group takes part
+  bool group_is_read_ = false;  // a member of the reader group takes part that is no guest
   bool operator_takes_part_ = false;
   std::optional<io::Instant> stop_at_;
   io::Instant settles_until_;  // once there is a core

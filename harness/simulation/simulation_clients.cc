@@ -195,7 +195,12 @@ void Simulation::add_group_clients() {
     plan.client = shape_.client;
     plan.client.rare = rare_.of({plan.self.value});
     if (options_.setting == Setting::calm) plan.moves_max = 0;
-    group_is_read_ = group_is_read_ || takes_part(plan.self);
+    if (i < shape_.group_members - shape_.group_guests) {
+      group_is_read_ = group_is_read_ || takes_part(plan.self);
+    } else {
+      plan.visits = shape_.group_visits;
+      plan.absence_mean = shape_.storm / (2 * std::int64_t{plan.visits});
+    }
     members_.push_back(plan.self);
     member_memories_.push_back(std::make_unique<MemberMemory>());
     MemberMemory& memory = *member_memories_.back();

@@ -40,7 +40,7 @@ class MemberProgram final : public io::Host {
   }
 
   void on_start() override {
-    join();
+    join_or_stay_away();
     client_->on_start();
     clock_.wake_program_at(now() + kWorkMean);
   }
@@ -68,11 +68,23 @@ class MemberProgram final : public io::Host {
 
   io::Instant now() const { return ports_.clock.now().monotonic; }
 
-  void join() {
+  void join_or_stay_away() {
     shares_.clear();
+    if (plan_.visits == 0) return join();
+    comes_at_ = memory_.visits < plan_.visits ? now() + choices_.pause(plan_.absence_mean) : io::kNever;
+  }
+  void visit() {
+    ++memory_.visits;
+    comes_at_.reset();
+    goes_at_ = now() + choices_.pause(plan_.patience / 3);  // by then the others have heard of it
+    join();
+  }
+
+  void join() {
     repeats_ = {};
     by_hand_ = choices_.one_in(2);
     fails_ = choices_.one_in(4);
+    slow_ = by_hand_ && plan_.moves_max > 0 && choices_.one_in(2);
     client::JoinOptions options;
     options.name = kGroup;
     options.apply = [this](GroupId group, const log::Transaction& transaction) {
@@ -135,16 +147,22 @@ class MemberProgram final : public io::Host {
 
   // Works on what it was handed, one piece at a time.
   void act() {
+    if (comes_at_ > now()) return clock_.wake_program_at(*comes_at_);
+    if (comes_at_) visit();
+    const bool busy = busy_until_ > now();
+    if (slow_ && !busy) busy_until_ = now() + choices_.pause(plan_.patience / 2);
     for (auto& [group, share] : shares_) {
       if (std::exchange(share.stopped, false)) let_go_on(group);
-      if (share.done == share.handed) continue;
+      if (busy || share.done == share.handed) continue;
       const std::uint64_t left = share.handed - share.done;
       const std::uint64_t piece = choices_.one_in(3) ? 1 + choices_.below(left) : left;
       be_done(group, share, share.done + piece);
       client_->done(kGroup, group, share.epoch, share.done);
     }
     io::Duration pause = choices_.pause(kWorkMean);
-    if (memory_.moves < plan_.moves_max && choices_.one_in(40)) {
+    if (goes_at_ <= now()) {
+      leave();
+    } else if (memory_.moves < plan_.moves_max && choices_.one_in(40)) {
       ++memory_.moves;
       if (choices_.below(2) == 0) {
         leave();
@@ -163,17 +181,20 @@ class MemberProgram final : public io::Host {
     (void)client_->leave(kGroup, plan_.patience * 2, [this](bool known) {
       oracles_.mark(known ? "group_reader.left" : "group_reader.left_without_a_word");
       leaving_ = false;
-      join();
+      join_or_stay_away();
     });
   }
 
   void look() {
+    memory_.unsettled.clear();
     const client::Membership* membership = client_->membership(kGroup);
     if (membership == nullptr) return;
     repeats_.tell(membership->repeats(), oracles_);
-    for (const client::ShareState& share : membership->shares()) {
+    std::vector<client::ShareState> shares = membership->shares();
+    for (const client::ShareState& share : shares) {
       oracles_.group_kept(member_, share.partition, share.epoch, share.kept);
     }
+    if (!membership->caught_up()) memory_.unsettled = std::move(shares);
   }
 
   SharedClock clock_;
@@ -186,7 +207,11 @@ class MemberProgram final : public io::Host {
   std::map<GroupId, Share> shares_;
   bool by_hand_ = false;
   bool fails_ = false;
+  bool slow_ = false;  // its work outlasts reports: a share stays revoked for a while
+  io::Instant busy_until_{INT64_MIN};
   bool leaving_ = false;
+  std::optional<io::Instant> comes_at_;  // of a guest that is away
+  io::Instant goes_at_ = io::kNever;
   RepeatMarks repeats_;
   std::optional<client::Client> client_;  // last: its callbacks use all of the above
 };

@@ -5,7 +5,10 @@
 // A member is done with what it was handed at once, or after a while, or with part of it; fails at transactions, which it
 // tries again, skips or stops at; it leaves and joins, is slow to release, and crashes (then a new member comes). What happens
 // goes to the oracle (model/reader_group_oracle.h), and what is handed over to the feed's. At the end the group must have come to
-// the end of every partition.
+// the end of every partition, and each member must wait there for more.
+//
+// A guest is a member that comes a few times, hardly long enough to be given a share, and then stays away. Without guests a group
+// never becomes smaller, and the next rebalancing heals whatever the last one has left undone.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +27,8 @@ struct MemberMemory {
   std::uint64_t lives = 0;
   std::uint64_t draws = 0;
   std::uint32_t moves = 0;
+  std::uint32_t visits = 0;
+  std::vector<client::ShareState> unsettled;  // its shares, unless it waits at the end of each
 };
 
 struct MemberPlan {
@@ -32,6 +37,8 @@ struct MemberPlan {
   NodeId self;
   io::Duration patience = io::seconds(1);
   std::uint32_t moves_max = 6;     // in all its lives: leaving and joining again, silences
+  std::uint32_t visits = 0;        // of a guest, in all its lives; 0: it is none
+  io::Duration absence_mean{};     // before each visit
   client::ClientOptions client{};  // how calls are made; the rest is filled in
   io::Duration report_delay = io::milliseconds(100);
   std::uint64_t seed = 0;
