@@ -147,6 +147,10 @@ class Housekeeping(unittest.TestCase):
         self.assertEqual(list(housekeeping.unexplained_tests("// It could.\nTEST(A, B) {}\n"
                                                              "TEST(A, C) {\n  // It might.\n}\n")), [])
 
+    def test_traces_have_their_bugs(self):
+        """The trace of a fixed bug could never be tried against it, or be recorded anew from another seed."""
+        self.assertEqual(housekeeping.unproven_traces("fixed a m\nfixed b m\ntrace c 1 m\n", "Trace: a o\nTrace: c o\n"), ["b", "c"])
+
 
 class Exceptions(unittest.TestCase):
     def test_unused(self):

@@ -22,8 +22,15 @@ def unexplained_tests(text):
             yield text.count("\n", 0, match.start()) + 1
 
 
+def unproven_traces(record, patches):
+    """Names that are either of a fixed bug in traces/record or in the header of a planted bug, and not both."""
+    return sorted(set(re.findall(r"^fixed (\w+)", record, re.M)) ^ set(re.findall(r"^Trace: (\w+) \S", patches, re.M)))
+
+
 def main():
-    findings = []
+    patches = "".join((tree.ROOT / path).read_text() for path in tree.sources(".patch"))
+    findings = [f"traces/{name}.trace: wants both a `fixed` line in traces/record and a `Trace:` line in fuzz/planted"
+                for name in unproven_traces((tree.ROOT / "traces/record").read_text(), patches)]
     for room in ROOM_READMES:
         if not (tree.ROOT / room / "README.md").is_file():
             findings.append(f"{room}/: has no README.md")
