@@ -49,7 +49,7 @@ struct Location {
   std::uint64_t offset = 0;         // of the record's header, bytes
   bool operator==(const Location&) const = default;
 };
-// Of a file's header or an identity sector: it says that this node has written it here.
+// Of a header or an identity sector: it says that this node has written it here.
 [[nodiscard]] bool is_in_place(const auto& sector, const Stamp& own, std::uint64_t file_sequence,
                                std::uint64_t offset) {
   return same_owner(sector.stamp, own) && sector.file_sequence == file_sequence && sector.offset == offset;
