@@ -32,7 +32,8 @@
 namespace reel::journal {
 
 enum class PageKind : std::uint32_t { superblock = 1, hard_state = 2, manifest = 3 };
-inline constexpr std::array kPageKinds{PageKind::hard_state, PageKind::manifest, PageKind::superblock};
+inline constexpr std::array<PageKind, 3> kPageKinds{PageKind::hard_state, PageKind::manifest,
+                                                    PageKind::superblock};
 // The name of its file.
 [[nodiscard]] const char* table_name(PageKind kind);
 
