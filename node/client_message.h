@@ -237,6 +237,9 @@ struct CallError {
   std::string text;  // one sentence: what to do
   bool operator==(const CallError&) const = default;
 };
+[[nodiscard]] inline CallError error_of(ErrorCode code, std::string text, std::uint64_t limit = 0) {
+  return {.code = code, .hint = {}, .retry_after = {}, .limit = limit, .text = std::move(text)};
+}
 
 // Sequences [first, first + count) are committed as ids [id, id + count), at times [time, time + count).
 struct CommittedRun {

@@ -37,13 +37,6 @@ io::Rights rights_for(const ClientCall& call) {
   return io::Rights::read;
 }
 
-CallError error_of(ErrorCode code, std::string text) {
-  CallError error;
-  error.code = code;
-  error.text = std::move(text);
-  return error;
-}
-
 std::string describe_loss(GroupId group, Index index) {
   const std::string partition = std::to_string(group.value - 1);
   const std::string entry = std::to_string(index.value);

@@ -15,31 +15,23 @@
 namespace reel::real {
 namespace {
 
-CallError error_of(ErrorCode code, std::uint64_t limit, std::string text) {
-  CallError error;
-  error.code = code;
-  error.limit = limit;
-  error.text = std::move(text);
-  return error;
-}
-
 // What no node would take is answered here, without sending megabytes to be told so.
 std::optional<CallError> refusal_of(const ClientCall& call) {
   if (const auto* append = std::get_if<AppendCall>(&call)) {
     if (append->block.size() > kAppendCallBytesMax) {
-      return error_of(ErrorCode::too_large, kAppendCallBytesMax, "the block is too large: split the batch");
+      return error_of(ErrorCode::too_large, "the block is too large: split the batch", kAppendCallBytesMax);
     }
     if (append->count > kAppendCallCountMax) {
-      return error_of(ErrorCode::too_large, kAppendCallCountMax, "too many transactions: split the batch");
+      return error_of(ErrorCode::too_large, "too many transactions: split the batch", kAppendCallCountMax);
     }
   }
   const auto* query = std::get_if<QueryCall>(&call);
   if (query != nullptr && query->question.size() > kQueryBytesMax) {
-    return error_of(ErrorCode::too_large, kQueryBytesMax,
-                    "the question is too large: ask for less at a time");
+    return error_of(ErrorCode::too_large, "the question is too large: ask for less at a time",
+                    kQueryBytesMax);
   }
   const wire::Verdict verdict = wire::check(call);
-  if (!verdict) return error_of(ErrorCode::malformed, 0, verdict.error());
+  if (!verdict) return error_of(ErrorCode::malformed, verdict.error());
   return std::nullopt;
 }
 
@@ -324,7 +316,7 @@ void RpcRemote::Target::lost(const std::string& why, std::optional<ErrorCode> re
   const bool was_connected = session_ != nullptr;
   if (!was_connected) ++failures_;
   last_error_ = why;
-  refusal_ = refused ? std::optional(error_of(*refused, 0, why)) : std::nullopt;
+  refusal_ = refused ? std::optional(error_of(*refused, why)) : std::nullopt;
   partitions_.clear();
   admin_ = AdminObject();
   session_ = nullptr;

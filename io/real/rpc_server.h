@@ -25,6 +25,7 @@
 #include "io/real/rpc_connection.h"
 #include "io/real/transport.h"
 #include "io/schema/client.capnp.h"
+#include "io/schema/peers.capnp.h"
 #include "io/wire/versions.h"
 #include "node/client_message.h"
 
@@ -118,6 +119,8 @@ class RpcServer final : public io::Service, private kj::TaskSet::ErrorHandler {
   // The rights of a token. Refused: it is unknown or the connection had its try, or there are too many clients.
   std::expected<io::Rights, CallError> log_in(std::uint64_t inbound, kj::StringPtr token);
   bool log_in_peer(std::uint64_t inbound, kj::StringPtr token);
+  schema::Session::Client new_session(std::uint64_t inbound, io::Rights rights);
+  schema::Peers::Client new_peers(std::uint64_t inbound, std::uint32_t version);
   void admit(Inbound& inbound, bool client);
   void refuse_login(Inbound& inbound);
   void describe(schema::NodeInfo::Builder to, std::uint32_t version) const;

@@ -7,14 +7,6 @@
 namespace reel::cluster {
 namespace {
 
-CallError error_of(ErrorCode code, std::string text, std::uint64_t limit = 0) {
-  CallError error;
-  error.code = code;
-  error.limit = limit;
-  error.text = std::move(text);
-  return error;
-}
-
 CallError not_leader() {
   return error_of(ErrorCode::not_leader,
                   "this node does not lead partition 0: ask the leader and repeat the request");
