@@ -111,12 +111,11 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
       return Laggard{"the reader group is behind", {}, GroupId(group)};
   }
   // Where nothing more is written, a share that nobody reads is not behind.
-  const auto is_lost = [this](const client::ShareState& share) {
-    return is_lost_in_core(share.partition, share.next);
-  };
   for (const auto& memory : member_memories_) {
-    if (!memory->unsettled.empty() && std::ranges::none_of(memory->unsettled, is_lost))
-      return Laggard{"a member does not read all of its shares", {}, memory->unsettled.front().partition};
+    for (const client::ShareState& share : memory->unsettled) {
+      if (!is_lost_in_core(share.partition, share.next))
+        return Laggard{"a member does not read all of its shares", {}, share.partition};
+    }
   }
   for (const auto& memory : view_memories_) {
     for (const auto& [group, next] : memory->applied) {

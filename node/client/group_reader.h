@@ -123,6 +123,7 @@ class GroupReader {
   std::uint32_t members() const { return members_; }  // of the group, as of the last answer
   // All that was committed when a node answered last, of each share, is handed over and done.
   bool caught_up() const;
+  bool caught_up(GroupId group) const;
   // Set when going on makes no sense (unauthorized, malformed, too many members; or damage in a feed, or dropped history).
   const std::optional<std::string>& failure() const { return failure_; }
   const Repeats& repeats() const { return repeats_; }

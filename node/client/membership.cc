@@ -145,6 +145,7 @@ std::vector<ShareState> Membership::shares() const {
     state.epoch = share.epoch;
     state.next = share.applier.next();
     state.kept = reader_.kept(partition, share.epoch).value_or(TxnId());
+    state.caught_up = reader_.caught_up(partition) && share.applier.idle();
     state.status = share.applier.status();
     state.why = share.applier.why();
     states.push_back(std::move(state));

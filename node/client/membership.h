@@ -47,8 +47,9 @@ struct JoinOptions : ApplierOptions {
 struct ShareState {
   GroupId partition;
   Epoch epoch;
-  TxnId next;  // the first id that is not applied
-  TxnId kept;  // the group's position, as the cluster has told
+  TxnId next;              // the first id that is not applied
+  TxnId kept;              // the group's position, as the cluster has told
+  bool caught_up = false;  // as Membership::caught_up(), of this one
   ViewStatus status{};
   std::string why;
 };

@@ -190,11 +190,12 @@ class MemberProgram final : public io::Host {
     const client::Membership* membership = client_->membership(kGroup);
     if (membership == nullptr) return;
     repeats_.tell(membership->repeats(), oracles_);
-    std::vector<client::ShareState> shares = membership->shares();
-    for (const client::ShareState& share : shares) {
+    for (const client::ShareState& share : membership->shares()) {
       oracles_.group_kept(member_, share.partition, share.epoch, share.kept);
+      if (!share.caught_up) memory_.unsettled.push_back(share);
     }
-    if (!membership->caught_up()) memory_.unsettled = std::move(shares);
+    // It is busy with a share that the application does not have, or no longer.
+    if (memory_.unsettled.empty() && !membership->caught_up()) memory_.unsettled = membership->shares();
   }
 
   SharedClock clock_;

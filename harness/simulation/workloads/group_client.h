@@ -28,7 +28,7 @@ struct MemberMemory {
   std::uint64_t draws = 0;
   std::uint32_t moves = 0;
   std::uint32_t visits = 0;
-  std::vector<client::ShareState> unsettled;  // its shares, unless it waits at the end of each
+  std::vector<client::ShareState> unsettled;  // the shares at whose end it does not wait
 };
 
 struct MemberPlan {
