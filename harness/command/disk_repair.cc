@@ -9,6 +9,7 @@
 #include "harness/disk/rehearsal.h"
 #include "harness/disk/sealed_repair.h"
 #include "io/real/disk.h"
+#include "node/journal/page_table.h"
 
 namespace reel::harness {
 namespace {
@@ -31,7 +32,8 @@ std::string remains_of(const Rehearsal& rehearsal, const SealedDirectory& sealed
 
 Exit repair(const RepairFlags& flags) {
   std::error_code error;
-  if (!std::filesystem::exists(std::filesystem::path(flags.directory) / "superblock", error)) {
+  const auto superblock = std::filesystem::path(flags.directory) / table_name(journal::PageKind::superblock);
+  if (!std::filesystem::exists(superblock, error)) {
     refuse(flags.directory + " holds no node's data: give a data directory");
   }
   real::Loop loop;

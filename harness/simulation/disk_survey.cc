@@ -48,7 +48,7 @@ void survey_table(const sim::Disk& disk, journal::PageKind kind, std::vector<Dis
 
 // Where the journal begins, by the newest page of the superblock.
 journal::Front front_of(const sim::Disk& disk) {
-  if (pages_of_table(disk, "superblock") == 0) return {};
+  if (pages_of_table(disk, table_name(journal::PageKind::superblock)) == 0) return {};
   const std::vector<journal::Page> copies = copies_of(disk, journal::PageKind::superblock, 0);
   if (copies.empty()) return {};
   const auto content = journal::decode_superblock(copies[0].content);
