@@ -405,8 +405,7 @@ std::optional<Found> first_with(const std::string& signature, std::span<const Tr
       if (waiting[i].revents == 0 || !read_more(running[i])) continue;
       const std::size_t index = running[i].index;
       TrialOutcome outcome = finish(running[i]);
-      const bool counts = signature.empty() ? outcome.end != TrialEnd::passed : outcome.has(signature);
-      if (index < best.index && counts) best = {index, std::move(outcome)};
+      if (index < best.index && outcome.has(signature)) best = {index, std::move(outcome)};
       running.erase(running.begin() + static_cast<std::ptrdiff_t>(i));
     }
     for (std::size_t i = running.size(); i-- > 0;) {

@@ -53,8 +53,9 @@ struct TrialOutcome {
   std::vector<sim::Override>
       draws;  // when asked for: those that are not neutral, in order, without identities
 
+  // Every failure has the empty signature.
   bool has(const std::string& signature) const {
-    return end != TrialEnd::passed && signature_of(failure) == signature;
+    return end != TrialEnd::passed && (signature.empty() || signature_of(failure) == signature);
   }
 };
 
@@ -81,7 +82,7 @@ struct Found {
   std::size_t index = 0;
   TrialOutcome outcome;
 };
-// The first of them that fails with this signature (empty: with any), in their order; nullopt if none does. Those behind it may run, too,
+// The first of them that has this signature, in their order; nullopt if none does. Those behind it may run, too,
 // and are stopped.
 [[nodiscard]] std::optional<Found> first_with(const std::string& signature, std::span<const Trial> trials,
                                               const TrialLimits& limits);
