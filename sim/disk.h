@@ -131,6 +131,8 @@ class Disk {
   std::vector<DiskSector> settled_sectors() const;
   void rot(const DiskSector& sector, FaultKind as = FaultKind::disk_rot);  // bits change
   void lose_write(const DiskSector& sector);  // what it held before its last write is back
+  // So it is after lose_write(), until the next write.
+  bool is_as_before_its_last_write(const DiskSector& sector) const;
   // The last write of `from` went to `to`.
   void misdirect_write(const DiskSector& from, const DiskSector& to);
   void fail_reads(const DiskSector& sector);  // disk.latent: EIO until it is written again

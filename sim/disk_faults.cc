@@ -230,6 +230,11 @@ void Disk::lose_write(const DiskSector& sector) {
   fired(FaultKind::disk_lost_write);
 }
 
+bool Disk::is_as_before_its_last_write(const DiskSector& sector) const {
+  const File& file = inodes_[durable_inode(sector.file)];
+  return file.durable[sector.page] == file.before[sector.page];
+}
+
 void Disk::misdirect_write(const DiskSector& from, const DiskSector& to) {
   REEL_CHECK(from != to);
   change(to, durable_page(from));

@@ -116,9 +116,7 @@ void Faults::strike_among(const FaultProgram& program, std::uint64_t strike, io:
 // False if the ledger refuses, or the fault cannot be done to this item.
 bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem& item,
                     const DiskSector& sector, std::span<const DiskItem> items, std::uint64_t draw) {
-  // Whoever reads again can tell a misread, and anybody an error, wherever they are.
-  const bool shows = misreads(program.kind) || program.kind == FaultKind::disk_latent;
-  if (item.exposure == Exposure::forgetful && !shows) return false;
+  if (goes_unnoticed(program.kind, item.exposure)) return false;
   Disk& disk = world_.disk(node);
   // A sector that cannot be read may be missed in any combination; of one that says the wrong thing, a good copy helps.
   const bool missed = item.exposure == Exposure::detectable || program.kind == FaultKind::disk_latent ||

@@ -44,8 +44,15 @@ enum class LossClass : std::uint8_t {
 enum class Exposure : std::uint8_t {
   masked,      // another copy says the same
   detectable,  // it can tell that something is missing that it had acknowledged
-  forgetful,   // it cannot: to it this looks like what never became durable
+  forgetful,  // it cannot, unless the device reports an error: to it this looks like what never became durable
+  silent,     // not even then: what else it reads says that nothing of worth was there
 };
+// This fault of a sector would make a node forget without knowing it. That is amnesia, which has kinds and rules of its own.
+// Whoever reads again can tell a misread, wherever it is.
+inline bool goes_unnoticed(FaultKind kind, Exposure exposure) {
+  if (misreads(kind)) return false;
+  return exposure == Exposure::silent || (exposure == Exposure::forgetful && kind != FaultKind::disk_latent);
+}
 
 // Something on a node's disk, as the harness describes it.
 struct DiskItem {

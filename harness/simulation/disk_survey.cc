@@ -36,13 +36,25 @@ std::vector<journal::Page> copies_of(const sim::Disk& disk, journal::PageKind ki
   });
 }
 
+// Beside a twin that was lost, and shows an older generation whole, an unreadable copy seems to be of that one (page_table.h).
+Exposure exposure_of_last_copy(const sim::Disk& disk, const journal::Page& copy) {
+  const std::string name = table_name(copy.kind);
+  const auto at = [&](std::uint64_t which) {
+    return journal::page_at(pages_of_table(disk, name), copy.page, copy.generation, which);
+  };
+  const DiskSector twin{name, at(copy.offset == at(0) ? 1 : 0) / kSectorBytes};
+  const bool misleads = disk.is_as_before_its_last_write(twin) && journal::decode_page(sector_at(disk, twin));
+  return misleads ? Exposure::silent : Exposure::forgetful;
+}
+
 void survey_table(const sim::Disk& disk, journal::PageKind kind, std::vector<DiskItem>& items) {
   const std::string name = table_name(kind);
   for (std::uint64_t page = 0; page < pages_of_table(disk, name); ++page) {
     const std::vector<journal::Page> copies = copies_of(disk, kind, page);
-    const Exposure exposure = copies.size() > 1 ? Exposure::masked : Exposure::forgetful;
-    for (const journal::Page& copy : copies)
+    for (const journal::Page& copy : copies) {
+      const Exposure exposure = copies.size() > 1 ? Exposure::masked : exposure_of_last_copy(disk, copy);
       items.push_back({name, copy.offset / kSectorBytes, 1, exposure, 0, false});
+    }
   }
 }
 

@@ -20,21 +20,24 @@ using journal::RecoveryError;
 using sim::DiskItem;
 using sim::Exposure;
 
-// Boots the journal on a copy of a disk, every request at once.
+// Every request at once, until it asks for no more.
+void serve(sim::Disk& disk, auto& asker, node::DiskQueue& queue) {
+  while (!queue.requests().empty()) {
+    for (io::DiskRequest& request : std::exchange(queue.requests(), {})) {
+      const auto submitted = disk.submit(std::move(request), io::Instant());
+      asker.on_disk(disk.complete(submitted.slot), queue);
+    }
+  }
+}
+
+// Boots the journal on a copy of a disk.
 std::expected<Recovered, RecoveryError> boot(sim::Disk disk, const journal::Options& options,
                                              const journal::Stamp& stamp, const journal::Front& front = {},
                                              const std::map<GroupId, journal::GroupMarks>& marks = {}) {
   journal::Recovery recovery(options, stamp, marks, front);
   node::DiskQueue queue;
   recovery.start(queue);
-  while (!queue.requests().empty()) {
-    std::vector<io::DiskRequest> requests;
-    requests.swap(queue.requests());
-    for (io::DiskRequest& request : requests) {
-      const auto submitted = disk.submit(std::move(request), io::Instant());
-      recovery.on_disk(disk.complete(submitted.slot), queue);
-    }
-  }
+  serve(disk, recovery, queue);
   EXPECT_TRUE(recovery.done());
   return recovery.take();
 }
@@ -140,6 +143,49 @@ TEST(DiskSurvey, SaysWhatRecoveryFindsOut) {
   EXPECT_GT(told, 50u);
   EXPECT_GT(bodies, 50u);
   EXPECT_GT(headers + forgotten, 0u);
+}
+
+// The hard state of the first group, unless the boot refuses. Then it saves the next term, and the power goes.
+std::optional<Term> live_a_term(sim::Disk& disk, const journal::Stamp& stamp) {
+  journal::HardStateTable table(stamp);
+  node::DiskQueue queue;
+  table.recover(queue);
+  serve(disk, table, queue);
+  if (table.error()) return std::nullopt;
+  const Term found = table.get(kClusterGroup).term;
+  table.save(kClusterGroup, {found + 1, NodeId()});
+  table.pump(queue);
+  serve(disk, table, queue);
+  disk.crash({.power = true});
+  return found;
+}
+
+// Two faults could take a promise back that the survey says they cannot; or it could spare a table what the table can bear.
+TEST(DiskSurvey, SparesATableExactlyWhatWouldGoUnnoticed) {
+  using enum sim::FaultKind;
+  Stopped stopped(1);
+  sim::Disk whole = stopped.disk();
+  const Term promised = live_a_term(whole, stopped.stamp).value() + 1;
+  const auto strike = [](sim::Disk& disk, sim::FaultKind kind, const DiskItem& item) {
+    const sim::DiskSector sector{item.file, item.first_sector};
+    if (kind == disk_rot) disk.rot(sector);
+    if (kind == disk_latent) disk.fail_reads(sector);
+    if (kind == disk_lost_write) disk.lose_write(sector);
+  };
+  for (const std::size_t copy : {0u, 1u}) {
+    for (const sim::FaultKind first : {disk_rot, disk_lost_write}) {  // after an error a node gets no more
+      for (const sim::FaultKind second : {disk_rot, disk_lost_write, disk_latent}) {
+        sim::Disk disk = whole;
+        strike(disk, first, survey_disk(disk)[copy]);
+        const DiskItem last = survey_disk(disk)[0];
+        ASSERT_EQ(last.file, table_name(journal::PageKind::hard_state));
+        strike(disk, second, last);
+        const bool forgets = live_a_term(disk, stopped.stamp).value_or(promised) < promised;
+        EXPECT_EQ(goes_unnoticed(second, last.exposure), forgets)
+            << name_of(first) << ", " << name_of(second);
+      }
+    }
+  }
 }
 
 // The survey could take the end of a file that became another one for the journal's, or look for its beginning where nothing

@@ -14,6 +14,10 @@
 //
 // While the table is open its content is in memory: copies that rot meanwhile are written anew by verify(), all four of a page if
 // need be. A boot that found only the older generation whole would forget what the newer one had promised.
+//
+// What two copies cannot do: if both of the newest generation go before a verify() or a round comes, a boot notices only a device error
+// beside a copy that is not whole. Two that rot read like a torn round. A device error beside a lost write reads like one bad sector of
+// the older generation, which must not cost a directory. Either is amnesia, as a sync that lies is.
 #pragma once
 
 #include <array>
