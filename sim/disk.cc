@@ -112,6 +112,9 @@ io::DiskResult Disk::complete(std::uint32_t slot) {
   } else if (request.verb == io::DiskVerb::sync) {
     fail_sync(pending);
   }
+  completed_.request = std::move(pending.request);
+  completed_.inode = pending.inode;
+  completed_.status = result.status;
   pending.live = false;
   free_pending_.push_back(slot);
   --in_flight_;

@@ -87,6 +87,8 @@ struct DiskSector {
   std::uint64_t page = 0;
   auto operator<=>(const DiskSector&) const = default;
 };
+// "manifest, sector 2".
+[[nodiscard]] std::string describe(const DiskSector& sector);
 
 class Disk {
  public:
@@ -178,6 +180,11 @@ class Disk {
   [[nodiscard]] io::Bytes durable_page(const DiskSector& sector) const;
   // Of all sectors that were read so far, as they are kept: their zeros cost nothing.
   std::uint64_t read_digest() const { return read_.value(); }
+  // For people: "write of manifest, sectors 2..3". A request that is about to be submitted; one in flight; and the one that was
+  // completed last, with its error if it had one.
+  [[nodiscard]] std::string describe(const io::DiskRequest& request) const;
+  [[nodiscard]] std::string describe_pending(std::uint32_t slot) const;
+  [[nodiscard]] std::string describe_completed() const;
   std::size_t in_flight() const { return in_flight_; }
   std::size_t volatile_operations() const;
   // One of those is of a process that was killed: the present one sees it, and a power loss may still take it.
@@ -229,11 +236,17 @@ class Disk {
     std::optional<FaultKind> fails;
     bool live = false;
   };
+  struct Completed {
+    io::DiskRequest request;
+    Inode inode = kNoInode;
+    io::DiskStatus status{};
+  };
   enum class Fate : std::uint8_t { applied, lost, partial };
 
   io::Instant completion_time(const io::DiskRequest& request, io::Instant now);
   void check_contract(const io::DiskRequest& request, Inode inode) const;
   Inode inode_of(io::FileId file) const;
+  std::string describe(const io::DiskRequest& request, Inode inode) const;
   Inode new_inode(std::uint64_t pages);
   std::uint64_t used_bytes() const;
   void collect();
@@ -301,6 +314,7 @@ class Disk {
   std::vector<std::pair<io::FileId, Inode>> handles_;  // a handful: scanned
   std::vector<Pending> pending_;
   std::vector<std::uint32_t> free_pending_;
+  Completed completed_;
   std::size_t in_flight_ = 0;
   std::uint64_t submissions_ = 0;
   std::uint64_t completions_ = 0;

@@ -213,7 +213,7 @@ class Faults {
   std::optional<std::uint64_t> passes(std::size_t index, io::NodeId node, std::uint64_t site,
                                       std::uint32_t odds);
   std::vector<std::size_t>& programs_at(Sites sites) { return by_sites_[static_cast<std::size_t>(sites)]; }
-  void record_strike(const FaultProgram& program, io::NodeId node);
+  void record_strike(const FaultProgram& program, io::NodeId node, std::string where = {});
   io::Duration delay_of(const FaultProgram& program, std::uint64_t strike);
   ParcelFault sent(io::NodeId from, const io::Parcel& parcel);
   RequestFault asked(io::NodeId node, const io::DiskRequest& request);

@@ -141,7 +141,8 @@ bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem
   const bool granted =
       fetched && ledger_.grant_content({node, LossClass::content, program.kind}, item, everybody_);
   if (!granted && !ledger_.grant({node, loss, program.kind})) return false;
-  world_.record_fault(program.kind, node, sector.page);
+  world_.record_fault(program.kind, node, sector.page,
+                      describe(sector) + (other == sector ? "" : ", mixed up with " + describe(other)));
   switch (program.kind) {
     case FaultKind::disk_rot: disk.rot(sector); break;
     case FaultKind::disk_latent: disk.fail_reads(sector); break;
@@ -187,7 +188,7 @@ void Faults::rot_quorum(const FaultProgram& program, std::uint64_t strike) {
   for (const Copy& copy : copies) {
     if (!ledger_.grant({copy.node, LossClass::damage, program.kind}))
       return world_.counters().downgrade(program.kind);
-    world_.record_fault(program.kind, copy.node, copy.sector.page);
+    world_.record_fault(program.kind, copy.node, copy.sector.page, describe(copy.sector));
     world_.disk(copy.node).rot(copy.sector, program.kind);
   }
 }

@@ -76,8 +76,10 @@ void Faults::mark(std::string_view name, io::NodeId whose) {
 }
 
 // Behind the step that is going on.
-void Faults::record_strike(const FaultProgram& program, io::NodeId node) {
-  world_.at(world_.time(), [this, &program, node] { world_.record_fault(program.kind, node, program.id); });
+void Faults::record_strike(const FaultProgram& program, io::NodeId node, std::string where) {
+  world_.at(world_.time(), [this, &program, node, where = std::move(where)] {
+    world_.record_fault(program.kind, node, program.id, where);
+  });
 }
 
 // None outlasts its program.
@@ -130,7 +132,7 @@ RequestFault Faults::asked(io::NodeId node, const io::DiskRequest& request) {
       world_.counters().downgrade(program.kind);
       continue;
     }
-    record_strike(program, node);
+    record_strike(program, node, world_.disk(node).describe(request));
   }
   return fault;
 }

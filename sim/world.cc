@@ -406,11 +406,13 @@ std::vector<World::UnderWay> World::under_way(io::NodeId to) const {
     if (boot ? !receiver.boot_due || event.a != receiver.boot_ticket : event.life != receiver.life) return;
     if (event.kind == EventKind::wake && event.a != receiver.wake_ticket) return;
     const bool travels = !boot && event.kind != EventKind::wake && event.kind != EventKind::disk;
-    found.push_back({time, event.kind, travels ? id_of(event.peer) : io::NodeId(), event.parcel});
+    found.push_back({time, event.kind, travels ? id_of(event.peer) : io::NodeId(), event.parcel, {}});
+    if (event.kind == EventKind::disk)
+      found.back().request = receiver.disk.describe_pending(static_cast<std::uint32_t>(event.a));
   });
   std::sort(found.begin(), found.end(), [](const UnderWay& a, const UnderWay& b) {
-    return std::tuple(a.time.ns, a.kind, a.peer.value, a.parcel.digest()) <
-           std::tuple(b.time.ns, b.kind, b.peer.value, b.parcel.digest());
+    return std::tuple(a.time.ns, a.kind, a.peer.value, a.parcel.digest(), a.request) <
+           std::tuple(b.time.ns, b.kind, b.peer.value, b.parcel.digest(), b.request);
   });
   return found;
 }
@@ -624,8 +626,8 @@ void World::tell(EventKind kind, io::NodeId machine, std::uint64_t digest) {
   for (Observer* const observer : observers_) observer->on_event(record);
 }
 
-void World::record_fault(FaultKind kind, io::NodeId machine, std::uint64_t detail) {
-  last_fault_ = {kind, detail};
+void World::record_fault(FaultKind kind, io::NodeId machine, std::uint64_t detail, std::string where) {
+  last_fault_ = {kind, detail, std::move(where)};
   record(EventKind::fault, machine, io::Hasher().add(static_cast<std::uint64_t>(kind)).add(detail).value());
 }
 

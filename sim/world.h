@@ -87,6 +87,7 @@ struct CrashOrder {
 struct FaultRecord {
   FaultKind kind{};
   std::uint64_t detail = 0;  // its id; of damage to a sector, the page
+  std::string where;         // in words, if it struck a sector or a request of a disk; not in the chain
 };
 
 // Why a run is over. A signature names the failure without numbers that differ between runs, so that a
@@ -187,8 +188,9 @@ class World {
   struct UnderWay {
     io::Instant time;
     EventKind kind{};
-    io::NodeId peer;    // of what came over the network; else 0
-    io::Parcel parcel;  // likewise
+    io::NodeId peer;      // of what came over the network; else 0
+    io::Parcel parcel;    // likewise
+    std::string request;  // of its disk, in words
   };
   [[nodiscard]] std::vector<UnderWay> under_way(io::NodeId to) const;
   io::Instant next_time() const { return queue_.next_time(); }  // of what is queued; kNever: nothing
@@ -217,7 +219,7 @@ class World {
   using DiskTap = std::function<RequestFault(io::NodeId, const io::DiskRequest&)>;
   void tap_disks(DiskTap tap) { disk_tap_ = std::move(tap); }
   // For fault programs: the chain and the observers learn that a program started, struck or ended.
-  void record_fault(FaultKind kind, io::NodeId machine, std::uint64_t detail);
+  void record_fault(FaultKind kind, io::NodeId machine, std::uint64_t detail, std::string where = {});
   // The last of those: an event's record has only its digest.
   const FaultRecord& last_fault() const { return last_fault_; }
 

@@ -155,6 +155,16 @@ std::string faults_of(const Simulation& simulation, NodeId machine) {
   return out;
 }
 
+std::string line_of(const sim::World::UnderWay& coming, bool rpc) {
+  std::string line = seconds_of(coming.time) + " " + std::string(sim::name_of(coming.kind));
+  if (coming.kind == sim::EventKind::disk) return line + " " + coming.request;
+  if (coming.peer.value != 0) line += " from " + name_of(coming.peer);
+  const io::Parcel& parcel = coming.parcel;
+  const std::string words =
+      rpc && parcel.is<io::Bytes>() ? describe_segment(parcel.get<io::Bytes>().span()) : describe(parcel);
+  return words.empty() ? line : line + ": " + words;
+}
+
 }  // namespace
 
 std::string inspect(Simulation& simulation, NodeId machine) {
@@ -187,13 +197,7 @@ std::string inspect(Simulation& simulation, NodeId machine) {
       out += "  ... and " + std::to_string(coming.size() - i) + " more\n";
       break;
     }
-    out += "  " + seconds_of(coming[i].time) + " " + std::string(sim::name_of(coming[i].kind));
-    if (coming[i].peer.value != 0) out += " from " + name_of(coming[i].peer);
-    const io::Parcel& parcel = coming[i].parcel;
-    const std::string words = simulation.shape().rpc && parcel.is<io::Bytes>()
-                                  ? describe_segment(parcel.get<io::Bytes>().span())
-                                  : describe(parcel);
-    out += (words.empty() ? "" : ": " + words) + "\n";
+    out += "  " + line_of(coming[i], simulation.shape().rpc) + "\n";
   }
   return out;
 }
@@ -233,6 +237,8 @@ void Narrator::on_event(const sim::EventRecord& record) {
     text_ = "from " + name_of(exchange.call.to) + ", to \"" + describe(exchange.call.body) +
             "\": " + (exchange.reply ? describe(*exchange.reply) : "no answer");
   }
+  if (record.kind == sim::EventKind::disk)
+    text_ = simulation_.world().disk(record.machine).describe_completed();
   if (text_.empty() && record.kind == sim::EventKind::message && simulation_.shape().rpc)
     text_ = "with a piece of an RPC stream";
 }

@@ -79,7 +79,9 @@ void SpaceTime::add(NodeId machine, std::string text, Weight weight, std::option
   row.weight = weight;
   if (!rows_.empty()) {
     Row& last = rows_.back();
-    if (last.column == row.column && last.from == row.from && alike(last.text, row.text)) {
+    // Of a turning point the numbers are the news: which partition, which sector.
+    const bool repeats = weight == Weight::turn ? last.text == row.text : alike(last.text, row.text);
+    if (last.column == row.column && last.from == row.from && repeats) {
       row.times = last.times + 1;
       last = std::move(row);
       return;
@@ -159,6 +161,9 @@ void SpaceTime::on_note(NodeId self, const node::Note& note) {
   } else if (const auto* cut = std::get_if<node::NoteTruncated>(&note)) {
     add(self, in_group(cut->group) + "CUTS from " + number(cut->from), Weight::turn);
   } else if (const auto* booted = std::get_if<node::NoteBooted>(&note)) {
+    if (booted->last.index == Index() && booted->hard_state.term == Term() &&
+        simulation_.world().life(self) == 1)
+      return;
     add(self,
         in_group(booted->group) + "has " + number(booted->first) + ".." + number(booted->last.index) + " t" +
             number(booted->hard_state.term),

@@ -75,7 +75,24 @@ TEST(SpaceTime, LosesNoMachineAndNoFault) {
   ASSERT_TRUE(text.contains("clients\n"));
   for (const NodeId client : simulation.clients())
     EXPECT_TRUE(text.contains(std::to_string(client.value) + " boots")) << client.value;
-  for (const char* words : {"FAULT disk.rot #", "FAULT disk.rot  ", "ALL FAULTS END for nodes "})
+  for (const char* words : {"FAULT disk.rot #", "FAULT disk.rot: ", "ALL FAULTS END for nodes "})
+    EXPECT_TRUE(text.contains(words)) << words;
+}
+
+// What one partition has after a boot could hide what another one has; a request that fails could go without its name.
+TEST(SpaceTime, TellsPartitionsAndRequestsApart) {
+  SimulationOptions options = harsh(1);
+  options.nodes = 1;
+  options.workload = Workload::lists;
+  options.cuts.requests = 5;
+  options.cuts.plan =
+      sim::FaultPlan::parse("disk.sync_error id=1 start=400000000 end=2000000000 requests=1").value();
+  Simulation simulation(options);
+  const SpaceTime diagram(simulation);
+  (void)simulation.run();
+  const std::string text = diagram.text({100'000, 200});
+  ASSERT_GE(simulation.partitions(), 3u);
+  for (const char* words : {"g2 has ", "g3 has ", "FAULT disk.sync_error: sync of superblock"})
     EXPECT_TRUE(text.contains(words)) << words;
 }
 

@@ -11,6 +11,7 @@ namespace reel::harness {
 namespace {
 
 constexpr std::size_t kCommandMax = 256;
+constexpr const char* kCommands = "next [N], back [N], go MOMENT, inspect [MACHINE], quit";
 
 bool read_line(int in, std::string& line) {
   if (isatty(in) != 0) std::printf("(n)ext [N], (b)ack [N], (g)o MOMENT, (i)nspect [MACHINE], (q)uit > ");
@@ -32,6 +33,7 @@ std::expected<StepCommand, std::string> step_command_of(const std::string& line,
   std::string argument;
   std::istringstream words(line.substr(0, line.find_last_not_of(" \t\r") + 1));
   std::getline(words >> verb >> std::ws, argument);
+  if (verb == "?" || verb == "help") return std::unexpected(kCommands);
   if (verb == "q" || verb == "quit") return StepCommand{Verb::quit};
   if (verb == "i" || verb == "inspect") return StepCommand{Verb::inspect, {}, argument};
   const auto moment = parse_moment(argument);
@@ -42,8 +44,7 @@ std::expected<StepCommand, std::string> step_command_of(const std::string& line,
   const bool back = verb == "b" || verb == "back";
   const auto count = argument.empty() ? std::optional<std::uint64_t>(1) : moment.value_or(Moment{}).events;
   if (!count || (!back && verb != "n" && verb != "next" && !verb.empty())) {
-    return std::unexpected("'" + line +
-                           "' is no command: next [N], back [N], go MOMENT, inspect [MACHINE], quit");
+    return std::unexpected("'" + line + "' is no command: " + kCommands);
   }
   const std::uint64_t there =
       back ? here - std::min(*count, here) : here + std::min(*count, UINT64_MAX - here);

@@ -265,6 +265,18 @@ TEST(StepThrough, BackwardPassesEveryPlaceThatForwardDoes) {
   EXPECT_TRUE(std::equal(lines.begin(), lines.end(), lines.rbegin()));
 }
 
+// Requests of a disk could all look alike, or one that is done be told as the one that has taken its slot.
+TEST(StepThrough, NamesWhatADiskIsAskedAndHasDone) {
+  SimulationOptions options = harsh_appends(1);
+  options.nodes = 1;
+  std::string commands;
+  for (int i = 0; i < 12; ++i) commands += "next\ninspect\n";
+  const std::string said = steps(record(options).trace, commands);
+  for (const char* words :
+       {"node 1: disk open of superblock\n", " s disk read of superblock, sectors 0..3\n"})
+    EXPECT_TRUE(said.contains(words)) << words << said;
+}
+
 // At the run's end, before its beginning, and at nonsense, stepping could hang or die.
 TEST(StepThrough, EndsAreNoTrap) {
   const sim::Trace trace = record(harsh_appends(3)).trace;

@@ -65,9 +65,9 @@ std::string describe(const sim::FaultProgram& program, const Simulation& simulat
 }
 
 std::string describe_fault(const sim::EventRecord& record, const Simulation& simulation) {
-  const sim::FaultRecord fault = simulation.world().last_fault();
+  const sim::FaultRecord& fault = simulation.world().last_fault();
   const std::string kind(sim::name_of(fault.kind));
-  if (record.machine != NodeId()) return "FAULT " + kind;
+  if (record.machine != NodeId()) return "FAULT " + kind + (fault.where.empty() ? "" : ": " + fault.where);
   const std::string name = kind + " #" + std::to_string(fault.detail);
   const bool goes_on =
       std::ranges::count(simulation.faults().active(), fault.detail, &sim::FaultProgram::id) > 0;

@@ -17,7 +17,8 @@ namespace reel::harness {
 [[nodiscard]] std::string describe(const io::Parcel& parcel);
 // "fault net.drop #3 from 1.2 s to 7.4 s, 50 permille, of 2"; sim/fault.h says what its numbers mean.
 [[nodiscard]] std::string describe(const sim::FaultProgram& program, const Simulation& simulation);
-// While observers hear of a fault's record: "FAULT net.drop #3", "fault net.drop #3 ends"; at a machine "FAULT disk.rot".
+// While observers hear of a fault's record: "FAULT net.drop #3", "fault net.drop #3 ends"; at a machine
+// "FAULT disk.rot: manifest, sector 2".
 [[nodiscard]] std::string describe_fault(const sim::EventRecord& record, const Simulation& simulation);
 // "ALL FAULTS END for nodes 1 3". Requires that the core is chosen.
 [[nodiscard]] std::string describe_healing(const Simulation& simulation);
