@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <numeric>
 #include <set>
 #include <utility>
 
@@ -64,6 +65,8 @@ constexpr std::uint64_t kHunted = 0x68'756e'7465'64;
 // A candidate that has not failed by so long after its original passes.
 constexpr io::Duration kTimeSpare = io::milliseconds(500);
 constexpr io::Duration kHuntMin = io::seconds(5);
+// For so long a candidate must be stuck at first, and whenever that has proved too short.
+constexpr std::array kPatience{io::seconds(4), io::seconds(16)};
 
 bool is_among(std::span<const Choice> kinds, Choice kind) {
   return std::ranges::find(kinds, kind) != kinds.end();
@@ -139,7 +142,11 @@ class Shrinker {
     learn();
     Shrunk shrunk;
     shrunk.before = size_of(current_, first);
-    run_all();
+    if (first.failure.oracle == "liveness") be_more_patient();
+    do {
+      run_all();
+    } while (!confirm() && !spent());
+    limits_.patience.reset();
     shrunk.complete = !spent();
     shrunk.trial = current_;
     limits_.time_max = io::kNever;
@@ -221,6 +228,7 @@ class Shrinker {
       if (options_.progress) options_.progress({runs_, seconds(), pass_});
       if (!found) continue;
       for (std::size_t i = found->index + 1; i < part.size(); ++i) tried_.erase(digest_of(part[i]));
+      if (limits_.patience) unconfirmed_.push_back(std::move(current_));
       current_ = std::move(part[found->index]);
       limits_.time_max = std::min(limits_.time_max, later_than(found->outcome.time_ns));
       events_ = found->outcome.events;
@@ -273,6 +281,46 @@ class Shrinker {
     }
   }
 
+  // ---- runs that are stuck
+
+  // With the next patience by which the run fails as it does in full; at last with all of the bound.
+  void be_more_patient() {
+    limits_.time_max = io::kNever;
+    TrialOutcome outcome;
+    do {
+      const auto next = std::ranges::upper_bound(kPatience, limits_.patience.value_or(io::Duration()));
+      limits_.patience = next == kPatience.end() ? std::nullopt : std::optional(*next);
+      outcome = run_current();
+      ++runs_;
+    } while (limits_.patience && !outcome.has(signature_));
+    limits_.time_max = later_than(outcome.time_ns) + limits_.patience.value_or(io::Duration());
+    events_ = outcome.events;
+    tried_.clear();
+    drawn_of_.reset();
+  }
+
+  bool stays_stuck(const Trial& trial) {
+    ++runs_;
+    return run_trial(trial, {.events_max = limits_.events_max, .cpu_seconds_max = kRunCpuSecondsMax})
+        .has(signature_);
+  }
+
+  // False: the run was only slow, and is a former one again that is stuck for all of the bound.
+  bool confirm() {
+    std::vector<Trial> former = std::exchange(unconfirmed_, {});
+    if (former.empty() || stays_stuck(current_)) return true;
+    std::size_t stuck = 0;
+    for (std::size_t slow = former.size(); slow - stuck > 1;) {
+      const std::size_t middle = std::midpoint(stuck, slow);
+      (stays_stuck(former[middle]) ? stuck : slow) = middle;
+    }
+    current_ = std::move(former[stuck]);
+    learn();
+    be_more_patient();
+    changed_ = true;
+    return false;
+  }
+
   // ---- passes
 
   void run_all() {
@@ -283,7 +331,9 @@ class Shrinker {
       drop_nodes();
     }
     pass_ = "timing";
-    quiet_timing();
+    do {
+      quiet_timing();
+    } while (!confirm());
     // Whatever that takes: among the single choices of a large run any budget is lost.
     worlds_ = 1;
     do {
@@ -342,6 +392,7 @@ class Shrinker {
     drop_knobs();
     drop_requests();
     drop_steady_delays();
+    (void)confirm();
   }
 
   // The same run without timing noise; or one of another seed that fails so: what chance alone brought about in this
@@ -611,6 +662,8 @@ class Shrinker {
   TrialLimits limits_;
   bool endless_ = false;  // that is its failure
   Trial current_;
+  std::vector<Trial>
+      unconfirmed_;  // what it was before, since it was last seen stuck for all of the bound: that one first
   std::uint64_t events_ = 0;  // until it fails
   std::string signature_;
   std::vector<NodeId> clients_;

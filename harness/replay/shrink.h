@@ -11,6 +11,9 @@
 // timing noise either, clusters of other seeds are looked through for the same failure: then the minimum has another seed than
 // the run that it was asked for.
 //
+// A run that is stuck spends most of its events on waiting for the bound. Its candidates are given up after a few seconds without an
+// answer, and what is gained so is confirmed from time to time, and at the end, with all of the bound; what was only slow is undone.
+//
 // What counts as one decision that is not the default: a fault program that is on throughout its interval; a strike of one
 // that strikes (with its time, target and length); a dimension of the cluster's options that left its default; a kind of delay that is steady; and each
 // other choice that is not neutral (sim/decisions.h: a pause is neutral when it lasts its mean), such as a parcel that is
@@ -43,7 +46,7 @@ struct ShrinkProgress {
 };
 
 struct ShrinkOptions {
-  // No candidate is begun beyond these; 0: no bound. With runs alone the result depends on nothing else.
+  // No candidate is begun beyond these, but to confirm that one is stuck; 0: no bound. With runs alone the result depends on nothing else.
   std::uint64_t runs_max = 0;
   double seconds_max = 60;
   std::uint32_t jobs = 1;

@@ -245,6 +245,34 @@ TEST(Shrink, LeavesLittleOfARunThatIsStuck) {
   EXPECT_FALSE(Simulation(shrunk->trial.options, shrunk->trial.overrides).run().failure.has_value());
 }
 
+// A candidate that is only slow could be taken for one that is stuck: here a lone node, which gives shares after half a minute.
+TEST(Shrink, UndoesWhatIsOnlySlow) {
+  Tampering tampering;
+  const io::Clock* clock = nullptr;
+  bool alone = true;
+  tampering.messages = [&](PeerMessage&) { alone = false; };
+  tampering.replies = [&](ClientReply& reply) {
+    const bool early = clock->now().wall.ns - sim::WorldOptions().wall_epoch_ns < io::seconds(30).ns;
+    if (early || !alone) withhold_shares(reply);
+  };
+  Trial trial{seeded(1, Setting::calm, Workload::groups)};
+  trial.between = [&](NodeId node, io::Ports& ports) -> io::Ports& {
+    clock = &ports.clock;
+    return tampering.between()(node, ports);
+  };
+  trial.options.cuts.requests = 3;
+  trial.options.nodes = 1;
+  ASSERT_EQ(run_trial(trial, {}).end, TrialEnd::passed);
+  const TrialOutcome given_up = run_trial(trial, {.patience = io::seconds(4)});
+  EXPECT_LT(given_up.time_ns, io::seconds(15).ns);
+  trial.options.nodes = 3;
+  const auto shrunk = shrink(trial, {.runs_max = 150, .seconds_max = 0, .jobs = 2, .progress = {}});
+  ASSERT_TRUE(shrunk.has_value()) << shrunk.error();
+  EXPECT_TRUE(given_up.has(shrunk->signature)) << given_up.failure.text;
+  EXPECT_EQ(shrunk->after.nodes, 2u);
+  EXPECT_GT(shrunk->after.time_ns, io::seconds(120).ns);
+}
+
 // Of a failure that needs a slow disk, each of its delays could stay.
 TEST(Shrink, KeepsWhatIsSlowWithoutItsNoise) {
   bool first = true;

@@ -198,6 +198,7 @@ TrialOutcome play(const Trial& trial, const TrialLimits& limits, bool wants_draw
   Chosen chosen(shared);
   Simulation simulation(trial.options, trial.overrides, trial.between, wants_draws ? &chosen : nullptr);
   if (limits.time_max != io::kNever) simulation.stop_at(limits.time_max);
+  if (limits.patience) simulation.lose_patience_after(*limits.patience);
   if (wants_draws) {
     simulation.between_events([&shared] {
       ++shared.entries;

@@ -60,10 +60,11 @@ struct TrialOutcome {
 };
 
 struct TrialLimits {
-  std::uint64_t events_max = UINT64_MAX;  // of the world; the run counts as unending beyond
-  std::uint32_t cpu_seconds_max = 20;     // likewise
-  io::Instant time_max = io::kNever;      // of the world: what has not failed by then passes
-  std::uint32_t jobs = 1;                 // processes at once
+  std::uint64_t events_max = UINT64_MAX;   // of the world; the run counts as unending beyond
+  std::uint32_t cpu_seconds_max = 20;      // likewise
+  io::Instant time_max = io::kNever;       // of the world: what has not failed by then passes
+  std::uint32_t jobs = 1;                  // processes at once
+  std::optional<io::Duration> patience{};  // Simulation::lose_patience_after
 };
 
 [[nodiscard]] TrialOutcome run_trial(const Trial& trial, const TrialLimits& limits, bool wants_draws = false);

@@ -79,6 +79,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   const node::Driver* driver(NodeId id) const { return cluster_->driver(id); }
   // Stops the run before it goes beyond this time (time travel); run() then reports what there is.
   void stop_at(io::Instant time) { stop_at_ = time; }
+  // The healed core counts as stuck as soon as no client has had an answer for so long. A guess, for searches: it may only be slow.
+  void lose_patience_after(io::Duration span) { patience_ = span; }
   // Called after every entry of the world's queue and after healing, outside of every host: may look at everything, and fork(2).
   // False: the run stops here; run() then reports what there is.
   using BetweenEvents = std::function<bool()>;
@@ -170,6 +172,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   template <class Visit>
   void for_each_asking_client(const Visit& visit) const;
   bool clients_done() const;
+  std::uint64_t requests_ended() const;
+  bool settle_within(io::Duration span);
   bool operator_done() const;
   std::optional<Laggard> first_laggard() const;
   bool is_lost_in_core(GroupId group, TxnId next) const;
@@ -183,8 +187,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool waits_for_the_silent() const;
   bool is_ruled_out_by_core(GroupId group, EntryId entry) const;
   bool is_whole_in_core(GroupId group, EntryId entry) const;
-  template <class Predicate>
-  bool widen_core(std::vector<NodeId> healed, const Predicate& waiting);
+  bool widen_core(std::vector<NodeId> healed);
 
   SimulationOptions options_;
   Between between_;
@@ -231,6 +234,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool group_is_read_ = false;  // a member of the reader group takes part that is no guest
   bool operator_takes_part_ = false;
   std::optional<io::Instant> stop_at_;
+  std::optional<io::Duration> patience_;
   io::Instant settles_until_;  // once there is a core
   BetweenEvents between_events_;
   bool stopped_ = false;                // by between_events_

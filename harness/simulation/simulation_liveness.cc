@@ -77,6 +77,26 @@ bool Simulation::clients_done() const {
   return done && operator_done();
 }
 
+std::uint64_t Simulation::requests_ended() const {
+  std::uint64_t sum = 0;
+  for (const auto& memory : append_memories_) sum += memory->answered.value;
+  for_each_asking_client([&sum](const char*, std::uint64_t ended, std::uint64_t) { sum += ended; });
+  if (!operator_memory_) return sum;
+  for (const auto& [group, stream] : operator_memory_->streams) sum += stream.answered;
+  return sum;
+}
+
+// True if all is answered and agreed on by then.
+bool Simulation::settle_within(io::Duration span) {
+  const auto waiting = [this] { return !clients_done() || first_laggard(); };
+  const io::Instant end = world().time() + span;
+  while (true) {
+    const std::uint64_t before = requests_ended();
+    if (advance_while(waiting, std::min(patience_.value_or(span), end - world().time()))) return true;
+    if (over() || settles_until_ == end || requests_ended() == before) return false;
+  }
+}
+
 // Nothing, if everybody in the core has applied everything that is committed, and readers have seen it.
 std::optional<Simulation::Laggard> Simulation::first_laggard() const {
   std::vector<TxnId> high_water(total_);
@@ -200,8 +220,7 @@ void Simulation::heal_and_settle() {
   }
   faults_->heal(healed);
   const bool bounded = options_.mode == Mode::bounded;
-  const auto waiting = [this] { return !clients_done() || first_laggard(); };
-  bool done = advance_while(waiting, bounded ? kSettleMax * options_.scale : kSettleUnbounded);
+  bool done = settle_within(bounded ? kSettleMax * options_.scale : kSettleUnbounded);
   // A log client insists on its read: it gets no further while only the silent have that history whole.
   const auto reads_what_is_lost = [this](const auto& memory) {
     return memory->answered + memory->lost < memory->operations && !first_laggard() &&
@@ -209,7 +228,7 @@ void Simulation::heal_and_settle() {
   };
   if (!done && !over() && bounded &&
       (waits_for_the_silent() || std::ranges::any_of(log_memories_, reads_what_is_lost)))
-    done = widen_core(healed, waiting);
+    done = widen_core(healed);
   settled_ = done;
   // Crashes alone leave nothing that all voters together could not decide.
   if (!done && !over() && something_was_destroyed() && waits_for_the_silent()) {
@@ -273,8 +292,7 @@ bool Simulation::is_ruled_out_by_core(GroupId group, EntryId entry) const {
 }
 
 // An operator brings back everybody who is not lost.
-template <class Predicate>
-bool Simulation::widen_core(std::vector<NodeId> healed, const Predicate& waiting) {
+bool Simulation::widen_core(std::vector<NodeId> healed) {
   noticed_->marked("harness.a_group_waits_for_the_silent", world().time());
   for (const NodeId voter : voters_) {
     if (ledger_.lost(voter) || std::find(core_.begin(), core_.end(), voter) != core_.end()) continue;
@@ -283,7 +301,7 @@ bool Simulation::widen_core(std::vector<NodeId> healed, const Predicate& waiting
   }
   std::sort(core_.begin(), core_.end());
   faults_->widen(healed);
-  return advance_while(waiting, kSettleMax * options_.scale);
+  return settle_within(kSettleMax * options_.scale);
 }
 
 // For whoever has to find out why nothing moves: who waits, and where every node of the core is. What stands before the first
