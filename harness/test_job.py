@@ -199,6 +199,11 @@ def deeper(run):
     run.stage(f"harsh seeds with {theme}", [program("release", "reel"), "sim", "--seeds", f"{first}..{first + 399}",
                                             "--minutes", "1", "--setting", "harsh", "--faults", theme],
               400, ["build release"])
+    # Two faults of one page need many boots, and little else.
+    run.stage("damage at the boots of a lone node",
+              [program("release", "reel"), "sim", "--seeds", f"{first}..{first + 1899}", "--minutes", "0.7", "--nodes", "1",
+               "--workload", "lists", "--mode", "unbounded", "--setting", "harsh", "--strategy", "sites",
+               "--faults", "disk.rot,disk.latent,disk.lost_write,disk.eio,node.crash,node.crash_loop"], 400, ["build release"])
     build_stage(run, "asan", [], 2400)
     # The same is found, and no stack is walked for each allocation. Run a failing test by hand for the whole stack of an allocation.
     os.environ.setdefault("ASAN_OPTIONS", "malloc_context_size=3")
@@ -220,6 +225,7 @@ def deeper(run):
     run.campaign("tidy", ["harness/checks/tidy.py", BUILD / "release", "180"], 200, ["build release"])
     run.campaign("fuzzing", ["fuzz/run_fuzzers", "10"], 120, ["build asan"])
     run.campaign("seeds under sanitizers", [sanitized, *new_seeds, "3"], 200, ["build asan"])
+    run.campaign("traces against their bugs", ["fuzz/planted/run", "--no-assertions", "--traces", "--minutes", "4"], 300)
 
 
 def main():
