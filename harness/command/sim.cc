@@ -285,6 +285,7 @@ Exit SimCommand::run() const {
   show_done();
   if (!report) refuse(report.error());
   const Exit exit = tell(*report, {json, matrix, junit});
+  std::fflush(stdout);  // in a log of both streams, what follows would tear a line of the report
   for (const auto& [signature, kind] : report->failing) {
     if (traces.empty() || !kind.failure.trace.empty()) continue;
     fmt::print(stderr, "seed {} has no trace in '{}': {}\n", run_in_words(kind.seed, kind.respin), traces,
