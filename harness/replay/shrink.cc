@@ -662,9 +662,9 @@ class Shrinker {
   TrialLimits limits_;
   bool endless_ = false;  // that is its failure
   Trial current_;
-  std::vector<Trial>
-      unconfirmed_;  // what it was before, since it was last seen stuck for all of the bound: that one first
   std::uint64_t events_ = 0;  // until it fails
+  // Its predecessors, from the last one on that was stuck for all of the bound; empty if that is itself.
+  std::vector<Trial> unconfirmed_;
   std::string signature_;
   std::vector<NodeId> clients_;
   std::uint32_t nodes_ = 0;
