@@ -610,10 +610,8 @@ void Group::refuse_overloaded(io::CallId call, io::Duration retry_after, Context
 
 void Group::refuse_for_now(io::CallId call, io::Duration retry_after, std::string why,
                            Context& context) const {
-  CallError error;
-  error.code = ErrorCode::overloaded;
+  CallError error = error_of(ErrorCode::overloaded, std::move(why));
   error.retry_after = retry_after;
-  error.text = std::move(why);
   reply(call, std::move(error), context);
 }
 

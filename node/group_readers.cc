@@ -317,11 +317,10 @@ std::size_t Group::answer_query(io::CallId call, const QueryCall& wanted, Contex
     reply(call, std::move(result), context);
     return bytes;
   }
-  CallError error;
-  error.code = ErrorCode::too_large;
-  error.limit = kQueryAnswerBytesMax;
-  error.text = "the answer is above the limit: ask for less at a time";
-  reply(call, std::move(error), context);
+  reply(call,
+        error_of(ErrorCode::too_large, "the answer is above the limit: ask for less at a time",
+                 kQueryAnswerBytesMax),
+        context);
   return bytes;
 }
 

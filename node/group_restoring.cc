@@ -16,12 +16,10 @@ constexpr std::size_t kRestoringMax = 8;
 constexpr io::Duration kRestoreAgain = io::milliseconds(20);
 
 CallError out_of_place(TxnId next) {
-  CallError error;
-  error.code = ErrorCode::out_of_order;
-  error.limit = next.value;
-  error.text = "the log ends at transaction " + std::to_string(next.value) +
-               ", and the entry does not go on from there: see what the partition holds";
-  return error;
+  return error_of(ErrorCode::out_of_order,
+                  "the log ends at transaction " + std::to_string(next.value) +
+                      ", and the entry does not go on from there: see what the partition holds",
+                  next.value);
 }
 
 bool is_base(const Bytes& entry) {
@@ -40,12 +38,10 @@ void Group::on_restore(io::CallId call, const RestoreCall& restore, Context& con
   });
   if (!sound) return refuse(call, ErrorCode::malformed, context);
   if (machine_ && std::ranges::any_of(restore.entries, is_base)) {
-    CallError error;
-    error.code = ErrorCode::truncated;
-    error.text =
+    constexpr const char* kWhy =
         "the partition has a state machine, which needs all transactions, and the first ones are gone: "
         "restore into nodes without one, or a backup that has them";
-    return reply(call, std::move(error), context);
+    return reply(call, error_of(ErrorCode::truncated, kWhy), context);
   }
   restoring_.push_back({call, restore.entries, 0, {}});
 }

@@ -75,9 +75,8 @@ void FloorNode::on_call(io::CallId call, io::Rights, io::Parcel body) {
   if (std::holds_alternative<StatusCall>(asked)) return answer_status(call);
   const auto* append = std::get_if<AppendCall>(&asked);
   if (append == nullptr || !ready_) {
-    CallError error;
-    error.code = ErrorCode::unavailable;
-    error.text = "this is a node of `reel bench floor`: it only appends";
+    const CallError error =
+        error_of(ErrorCode::unavailable, "this is a node of `reel bench floor`: it only appends");
     return world_.ports().service.reply(call, wire::parcel(ClientReply(error)));
   }
   queue_.push_back({call, *append, {}, {}, append->block});

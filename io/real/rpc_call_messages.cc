@@ -67,11 +67,7 @@ void write(schema::AppendBatch::Builder to, const AppendCall& call) {
 namespace {
 
 std::unexpected<CallError> refuse_call(ErrorCode code, std::uint64_t limit, std::string text) {
-  CallError error;
-  error.code = code;
-  error.limit = limit;
-  error.text = std::move(text);
-  return std::unexpected(std::move(error));
+  return std::unexpected(error_of(code, std::move(text), limit));
 }
 
 }  // namespace

@@ -16,7 +16,7 @@ template <class Object>
 kj::Own<Object> RpcServer::counted(std::uint64_t inbound, kj::Own<Object> object) {
   const Inbound* caller = find(inbound);
   return caller == nullptr ? kj::mv(object) : object.attach(std::shared_ptr(caller->objects));
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): what attach() makes is its own disposer
 
 class RpcServer::Reading : public virtual schema::Reader::Server {
  public:
@@ -174,11 +174,7 @@ class RpcServer::Admin final : public schema::Admin::Server {
 
  protected:
   kj::Promise<void> createPartitions(CreatePartitionsContext context) override {
-    context.allowCancellation();
-    const CreatePartitionsCall call{context.getParams().getTotal()};
-    return back_->get().call(inbound_, rights_, call, [context](const ClientReply& reply) mutable {
-      write(context.getResults(), reply);
-    });
+    return ask(context, CreatePartitionsCall{context.getParams().getTotal()});
   }
 
   kj::Promise<void> removeReaderGroup(RemoveReaderGroupContext context) override {
@@ -187,22 +183,12 @@ class RpcServer::Admin final : public schema::Admin::Server {
       write(context.getResults().initError(), name.error());
       return kj::READY_NOW;
     }
-    context.allowCancellation();
-    return back_->get().call(inbound_, rights_, RemoveReaderGroupCall{*name},
-                             [context](const ClientReply& reply) mutable {
-                               const auto* error = std::get_if<CallError>(&reply);
-                               if (error != nullptr) write(context.getResults().initError(), *error);
-                             });
+    return order(context, RemoveReaderGroupCall{*name});
   }
 
   kj::Promise<void> transfer(TransferContext context) override {
-    context.allowCancellation();
     const auto params = context.getParams();
-    const TransferCall call{group_of(params.getPartition()), NodeId(params.getTo())};
-    return back_->get().call(inbound_, rights_, call, [context](const ClientReply& reply) mutable {
-      const auto* error = std::get_if<CallError>(&reply);
-      if (error != nullptr) write(context.getResults().initError(), *error);
-    });
+    return order(context, TransferCall{group_of(params.getPartition()), NodeId(params.getTo())});
   }
 
   kj::Promise<void> pauseCommits(PauseCommitsContext context) override {
@@ -266,6 +252,15 @@ class RpcServer::Admin final : public schema::Admin::Server {
   }
 
  private:
+  // A call whose answer is an error or nothing.
+  template <class Context>
+  kj::Promise<void> order(Context context, ClientCall call) {
+    context.allowCancellation();
+    return back_->get().call(inbound_, rights_, std::move(call), [context](const ClientReply& reply) mutable {
+      if (const auto* error = std::get_if<CallError>(&reply)) write(context.getResults().initError(), *error);
+    });
+  }
+
   template <class Context>
   kj::Promise<void> ask(Context context, ClientCall call) {
     context.allowCancellation();

@@ -105,9 +105,8 @@ bool Appender::on_reply(io::CallId call, const ClientReply& reply, const io::Now
   const auto* result = std::get_if<AppendResult>(&reply);
   if (result == nullptr) {
     const auto* error = std::get_if<CallError>(&reply);
-    CallError impossible;
-    impossible.code = ErrorCode::malformed;
-    impossible.text = "the node answered an append with something else: check its version";
+    const CallError impossible =
+        error_of(ErrorCode::malformed, "the node answered an append with something else: check its version");
     on_error(*chunk, error == nullptr ? impossible : *error, now, out);
     return true;
   }

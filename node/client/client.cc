@@ -362,10 +362,8 @@ void Client::settle_members(const io::Now& now) {
 void Client::ask(GroupId partition, ClientCall body, io::Instant deadline, io::Instant not_before,
                  std::function<void(const Answer&)> done) {
   if (questions_.size() >= options_.questions_max) {
-    CallError full;
-    full.code = ErrorCode::overloaded;
-    full.text = "too many questions are unanswered: wait for some of them";
-    return done(std::unexpected(full));
+    return done(std::unexpected(
+        error_of(ErrorCode::overloaded, "too many questions are unanswered: wait for some of them")));
   }
   const std::uint64_t number = ++last_question_;
   QuestionOptions options;
@@ -443,10 +441,7 @@ void Client::look(GroupId partition, TxnId id, io::Instant deadline, std::uint32
         }
         const auto fault = fault_of(*found, id);
         if (!fault) return done(found);
-        CallError error;
-        error.code = ErrorCode::malformed;
-        error.text = *fault;
-        done(std::unexpected(error));
+        done(std::unexpected(error_of(ErrorCode::malformed, *fault)));
       });
 }
 

@@ -28,10 +28,8 @@ bool InsistentCaller::is_final(ErrorCode code) {
 }
 
 CallError InsistentCaller::too_late() {
-  CallError error;
-  error.code = ErrorCode::deadline_exceeded;
-  error.text = "there was no answer in time: resolve the request to know what became of it";
-  return error;
+  return error_of(ErrorCode::deadline_exceeded,
+                  "there was no answer in time: resolve the request to know what became of it");
 }
 
 void InsistentCaller::go_on(sim::FiberHost& host, const ClientReply& reply, std::uint32_t attempt) {
