@@ -142,14 +142,12 @@ void GroupReader::leave() {
 
 bool GroupReader::caught_up() const {
   return state_ == State::member &&
-         std::ranges::all_of(shares_, [this](const auto& entry) { return caught_up(entry.first); });
+         std::ranges::all_of(shares_, [](const auto& entry) { return entry.second.caught_up(); });
 }
 
 bool GroupReader::caught_up(GroupId group) const {
   const auto found = shares_.find(group);
-  if (state_ != State::member || found == shares_.end()) return false;
-  const Share& share = found->second;
-  return share.reader != nullptr && share.reader->caught_up() && share.done == share.handed;
+  return state_ == State::member && found != shares_.end() && found->second.caught_up();
 }
 
 // ---- answers

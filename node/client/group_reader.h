@@ -140,6 +140,7 @@ class GroupReader {
     bool revoked = false;
     std::optional<std::uint64_t> doubted;  // its history is dropped: so many reports had been sent by then
     bool releasable() const { return revoked && done == handed; }
+    bool caught_up() const { return reader != nullptr && reader->caught_up() && done == handed; }
   };
   // The report in flight.
   struct Sent {
