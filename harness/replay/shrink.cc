@@ -296,7 +296,8 @@ class Shrinker {
     limits_.time_max = later_than(outcome.time_ns) + limits_.patience.value_or(io::Duration());
     events_ = outcome.events;
     tried_.clear();
-    drawn_of_.reset();
+    drawn_ = std::move(outcome.draws);
+    drawn_of_ = digest_of(current_);
   }
 
   bool stays_stuck(const Trial& trial) {
@@ -316,7 +317,8 @@ class Shrinker {
     }
     current_ = std::move(former[stuck]);
     learn();
-    be_more_patient();
+    const bool goes_on = share_ < 1 || !spent();  // behind a share of the budget comes the rest
+    if (goes_on) be_more_patient();
     changed_ = true;
     return false;
   }

@@ -42,12 +42,9 @@ class Watched {
     trial_.options.cuts.plan = sim::FaultPlan::parse(plan).value();
     trial_.options.cuts.without = Simulation(trial_.options).clients();
     tampering_.messages = [this, sent = std::move(sent)](PeerMessage& message) {
-      sent(message, io::nanoseconds(clock_->now().wall.ns - sim::WorldOptions().wall_epoch_ns));
+      sent(message, tampering_.time());
     };
-    trial_.between = [this](NodeId node, io::Ports& ports) -> io::Ports& {
-      clock_ = &ports.clock;
-      return tampering_.between()(node, ports);
-    };
+    trial_.between = tampering_.between();
   }
   Shrunk shrunk(std::uint64_t runs) const {
     return shrink(trial_, {.runs_max = runs, .seconds_max = 0, .jobs = 2, .progress = {}}).value();
@@ -56,7 +53,6 @@ class Watched {
  private:
   Tampering tampering_;
   Trial trial_;
-  const io::Clock* clock_ = nullptr;
 };
 
 // The same bug told with other numbers would count as two, or two bugs as one.
@@ -248,18 +244,13 @@ TEST(Shrink, LeavesLittleOfARunThatIsStuck) {
 // A candidate that is only slow could be taken for one that is stuck: here a lone node, which gives shares after half a minute.
 TEST(Shrink, UndoesWhatIsOnlySlow) {
   Tampering tampering;
-  const io::Clock* clock = nullptr;
   bool alone = true;
   tampering.messages = [&](PeerMessage&) { alone = false; };
   tampering.replies = [&](ClientReply& reply) {
-    const bool early = clock->now().wall.ns - sim::WorldOptions().wall_epoch_ns < io::seconds(30).ns;
-    if (early || !alone) withhold_shares(reply);
+    if (tampering.time() < io::seconds(30) || !alone) withhold_shares(reply);
   };
   Trial trial{seeded(1, Setting::calm, Workload::groups)};
-  trial.between = [&](NodeId node, io::Ports& ports) -> io::Ports& {
-    clock = &ports.clock;
-    return tampering.between()(node, ports);
-  };
+  trial.between = tampering.between();
   trial.options.cuts.requests = 3;
   trial.options.nodes = 1;
   ASSERT_EQ(run_trial(trial, {}).end, TrialEnd::passed);

@@ -60,6 +60,10 @@ class Tampering {
       return lives_.back()->ports;
     };
   }
+  // Since the run began, by the wall clock of the node that booted last.
+  io::Duration time() const {
+    return io::nanoseconds(lives_.back()->ports.clock.now().wall.ns - sim::WorldOptions().wall_epoch_ns);
+  }
   RunReport run(const SimulationOptions& options) { return Simulation(options, {}, between()).run(); }
   // The oracle that complained first in some of the seeds; empty if none did.
   std::string oracle(SimulationOptions options) {
