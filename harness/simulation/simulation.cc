@@ -259,7 +259,10 @@ void Simulation::on_step(const node::Node& node, const io::Now&, const node::Eve
   for (const node::Note& note : effects.notes) {
     const auto moment = moment_of(node, note);
     if (moment) faults_->moment(number_of(*moment), node.stamp().node);
-    if (const auto* mark = std::get_if<node::NoteMark>(&note)) faults_->mark(mark->name, node.stamp().node);
+    const auto* mark = std::get_if<node::NoteMark>(&note);
+    if (mark == nullptr) continue;
+    faults_->mark(mark->name, node.stamp().node);
+    if (std::string_view(mark->name) == "group.no_snapshot_can_be_read") lost_its_state(node.stamp().node);
   }
   situations_->on_step(node, world().time());
   if (!node.findings().newest_first().empty()) found_damage(node);
@@ -275,6 +278,13 @@ void Simulation::found_damage(const node::Node& node) {
                                                found.what + "; it is in " + found.file);
 }
 
+// The others bring it another one, as a rule. But the ledger counts on this one, and may have let theirs be damaged.
+void Simulation::lost_its_state(NodeId node) {
+  if (ledger_.lost(node)) return;
+  oracles().complain("lost-state", "node " + std::to_string(node.value) +
+                                       " can read no snapshot, though no fault has taken one from it");
+}
+
 // A node that its disk failed says so and stops. Some who run one do what it advises, and it gets another directory. Others start it
 // again, although what is damaged stays damaged: then it must refuse again.
 void Simulation::stopped(NodeId node, const node::Stop& stop) {
@@ -284,6 +294,7 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
   if (!explains(disk, verdict)) {
     return oracles().complain("node-halted", "node " + std::to_string(node.value) + " stopped: " + stop.why);
   }
+  if (is_for_lack_of_a_state(verdict)) lost_its_state(node);
   sim::CrashOrder order;
   // What it held is lost then, also if only a read had gone wrong; so the core that heals is left alone.
   const bool is_advised =

@@ -154,6 +154,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void judge();
   void judge_transactions();
   void found_damage(const node::Node& node);
+  void lost_its_state(NodeId node);
   void stopped(NodeId node, const node::Stop& stop);
   void reached(std::string_view mark);
   // No fault has to be behind this mark: what the run itself does on purpose reaches it.

@@ -116,6 +116,8 @@ const char* verdict_of_stop(std::string_view sentence) {
   return "node.stopped_by.something_else";
 }
 
+bool is_for_lack_of_a_state(std::string_view verdict) { return verdict == kNoSnapshot; }
+
 bool explains(const sim::Disk& disk, std::string_view verdict) {
   return std::ranges::any_of(
       kExplanations, [&](const Explanation& one) { return verdict == one.verdict && has_met(disk, one); });

@@ -11,6 +11,7 @@ namespace reel::harness {
 
 // The coverage mark of a verdict, "node.stopped_by.…"; of static storage.
 [[nodiscard]] const char* verdict_of_stop(std::string_view sentence);
+[[nodiscard]] bool is_for_lack_of_a_state(std::string_view verdict);
 // Did something happen to this disk for which this is the right verdict? For a misread there is none.
 [[nodiscard]] bool explains(const sim::Disk& disk, std::string_view verdict);
 // The same of damage that a node finds, and heals without a stop. No crash explains any, whatever it loses or tears.

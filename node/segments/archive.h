@@ -7,8 +7,8 @@
 //
 // What cannot be read, or is not what it should be, is tried twice more and then remembered as damaged. Damage is
 // no refusal to start: damages() says which entries have to come from other replicas. Whoever repairs a file makes it anew
-// beside the damaged one, which serves what it still has until then, and has it replaced. Only a file of another node's, or of
-// a newer version, stops the start: it is not this node's to remove.
+// beside the damaged one, which serves what it still has until then, and has it replaced. A file of another node's, or of
+// a newer version, stops the start: it is not this node's to remove. So does a disk that does not take the seal of a whole file.
 //
 // Memory: cache_bytes of blocks, but always the newest one, and the indexes of files_open_max files, each about a
 // thousandth of what the file holds.
@@ -212,6 +212,7 @@ class Archive {
   void on_placed(const io::DiskResult& result, node::DiskQueue& out);
   void check_more(node::DiskQueue& out);
   void take(FileCheck& check);
+  void fail(const std::string& what, io::DiskVerb verb, io::DiskStatus status);
   void fail(const io::DiskResult& result);
 
   // Files.

@@ -286,6 +286,28 @@ TEST(Archive, SealsThatSeemToBeMissingAreReadAgain) {
   }
 }
 
+// Could a whole file pass for damaged, and be given up, since the disk does not take its first seal just now?
+TEST(Archive, ASealThatCannotBeWrittenStopsTheStart) {
+  const History history = test_history(4, 20, 900);
+  Shelf before;
+  const std::string name = text_of(before.write(history, 0, 20, small_blocks()).summary.name());
+  TestDisk::Image image = before.disk.image();
+  image.at(name).sectors.erase(0);
+  for (const int refused : {0, 1, 2}) {  // sync, write, sync
+    TestDisk disk(image);
+    int asked = 0;
+    disk.fault = [&](const io::DiskRequest& request) {
+      const bool mends = request.verb == DiskVerb::sync || request.verb == DiskVerb::write;
+      return mends && asked++ == refused ? io::DiskStatus::no_space : io::DiskStatus::ok;
+    };
+    const Shelf stopped(std::move(disk));
+    EXPECT_TRUE(stopped.archive.failure().value_or("").starts_with(name + " is whole")) << refused;
+    EXPECT_TRUE(stopped.archive.device_failed());
+    Shelf again{TestDisk(stopped.disk.image())};
+    EXPECT_TRUE(holds(again, history, 0, 20));
+  }
+}
+
 // Could lost files go unnoticed, or a node refuse to start for them?
 TEST(Archive, MissingAndDamagedFilesAreFindings) {
   const History history = test_history(9, 60, 200);

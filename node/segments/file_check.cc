@@ -145,7 +145,7 @@ bool FileCheck::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
     case Step::mending:
     case Step::syncing:
       if (!ok) {
-        judge(Problem::unreadable, out);
+        judge(HalfSealed{result.verb, result.status}, out);
       } else if (step_ == Step::syncing_last) {
         submit(Step::mending, out);
       } else if (step_ == Step::mending) {

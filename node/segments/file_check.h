@@ -4,7 +4,8 @@
 // The seal in the first sector is written when the one in the last sector is durable, and that one when all the
 // rest is. So either of them vouches for the file; and a file whose first sector was never written was never
 // promised to anybody. If only the last one is there, sealing was cut short or the first sector is lost: it is
-// written anew, since neither may stay alone. What a newer version or another node sealed halfway is theirs to end or to remove.
+// written anew, since neither may stay alone. If the disk refuses that, the file is neither damaged nor to be counted on.
+// What a newer version or another node sealed halfway is theirs to end or to remove.
 // A snapshot that was on its way from another node stays, for whoever goes on with it. That a seal is not there takes two reads.
 #pragma once
 
@@ -36,7 +37,11 @@ class FileCheck {
   struct Draft {
     Seal seal;  // as it is going to be (format.h)
   };
-  using Verdict = std::variant<Seal, Unfinished, Draft, Problem>;
+  struct HalfSealed {  // whole, and the first seal could not be made durable
+    io::DiskVerb verb;
+    io::DiskStatus status;
+  };
+  using Verdict = std::variant<Seal, Unfinished, Draft, HalfSealed, Problem>;
 
   FileCheck(const Stamp& stamp, const FileName& name, std::uint64_t file_bytes);
   void start(node::DiskQueue& out);

@@ -19,11 +19,14 @@ void Archive::recover(node::DiskQueue& out) {
   awaited_ = out.submit(node::DiskOwner::archive, std::move(request));
 }
 
-void Archive::fail(const io::DiskResult& result) {
+void Archive::fail(const std::string& what, io::DiskVerb verb, io::DiskStatus status) {
   device_failed_ = true;
-  failure_ = std::string("the data directory fails (") + io::name_of(result.verb) + ": " +
-             io::name_of(result.status) +
+  failure_ = what + " (" + io::name_of(verb) + ": " + io::name_of(status) +
              "): check the device and its permissions, then start the node again";
+}
+
+void Archive::fail(const io::DiskResult& result) {
+  fail("the data directory fails", result.verb, result.status);
 }
 
 bool Archive::on_boot(const io::DiskResult& result, node::DiskQueue& out) {
@@ -111,6 +114,9 @@ void Archive::take(FileCheck& check) {
     ++unfinished_;
   } else if (const auto* draft = std::get_if<FileCheck::Draft>(&verdict)) {
     drafts_.emplace(check.name(), draft->seal);
+  } else if (const auto* half = std::get_if<FileCheck::HalfSealed>(&verdict)) {
+    // What is damaged may be removed, and this may be the only copy.
+    fail(text_of(check.name()) + " is whole, but its seal cannot be written", half->verb, half->status);
   } else if (const Problem problem = std::get<Problem>(verdict); problem == Problem::foreign) {
     // Nobody here may make it anew, and readers would wait for it for ever. The same is true of the next one.
     failure_ = text_of(check.name()) +
