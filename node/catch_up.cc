@@ -259,6 +259,7 @@ bool CatchUp::unpack_history(const segments::BlockHead& head, const Bytes& block
 }
 
 void CatchUp::next_segment() {
+  has_snapshot_ = true;
   segment_.reset();
   const bool lacks = with_history_ && history_.entry.index < snapshot_.end.entry.index;
   step_ = lacks ? Step::history : Step::whole;

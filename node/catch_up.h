@@ -74,6 +74,8 @@ class CatchUp {
   [[nodiscard]] std::vector<segments::Seal> take_sealed() { return std::exchange(sealed_, {}); }
   // What has failed since the last call, and could not be removed.
   [[nodiscard]] std::optional<segments::FileName> take_leftover() { return std::exchange(leftover_, {}); }
+  // The snapshot is durable here, whatever becomes of the history.
+  bool has_snapshot() const { return has_snapshot_; }
   bool whole() const { return step_ == Step::whole; }
   // Others had no history up to the snapshot any more.
   bool history_is_gone() const { return history_is_gone_; }
@@ -118,6 +120,7 @@ class CatchUp {
   Index wanted_;
   segments::Position history_;  // where what is durable ends
   bool with_history_ = true;
+  bool has_snapshot_ = false;
   bool history_is_gone_ = false;
   Step step_ = Step::snapshot;
   segments::Summary snapshot_;  // once its first block is there

@@ -471,7 +471,7 @@ bool Group::pump(Context& context) {
   if ((bodies && !asks_.empty()) || asks_at_ <= context.now.monotonic) retry_asks(context);
   if (bodies && compacts()) compact_at_ = context.now.monotonic;
   if (bodies && mender_) mend_at_ = context.now.monotonic;
-  if (!catch_up_ && !compactor_ && !reader_) replace_state(context);
+  if (!catch_up_ && lacks_snapshot()) begin_catch_up(core_.base().index, whom_to_ask(), context);
   if (catch_up_) catch_up(context);
   if (!mender_ && mend_at_ <= context.now.monotonic) look_for_damage(context);
   if (mender_) mend(context);

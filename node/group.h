@@ -459,7 +459,9 @@ class Group {
   std::optional<Index> next_to_rescue() const;
   bool rescue_from_log(Context& context);
   void begin_catch_up(Index wanted, NodeId from, Context& context);
-  void replace_state(Context& context);
+  bool lacks_snapshot() const;
+  std::vector<segments::Summary> usable_snapshots(const Context& context) const;
+  void remove_snapshots(Context& context);
   void take_archive(NodeId from, const ArchiveReply& reply, Context& context);
   void install(Context& context);
   void restore_log(const segments::Summary& snapshot, Context& context);

@@ -363,7 +363,7 @@ void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
   note(NoteMark{"group.needs_a_snapshot"}, context);
   std::optional<segments::Summary> here;
   segments::Position history = context.archive.end(id_).value_or(segments::Position{});
-  for (const segments::Summary& snapshot : context.archive.files(id_, segments::FileKind::snapshot)) {
+  for (const segments::Summary& snapshot : usable_snapshots(context)) {
     if (snapshot.end.entry.index >= wanted) here = snapshot;
     // What was missing before the log already is left to the mender: the log is to be reached.
     if (snapshot.end.entry == core_.base()) history = std::max(history, snapshot.end);
@@ -378,17 +378,23 @@ void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
   ask_at_ = context.now.monotonic;
 }
 
-// None of the snapshots here can be read. Once they are gone, another one takes their place, where the log begins or later.
-void Group::replace_state(Context& context) {
+// None of the snapshots here can be read, and no other has come yet. They stay until somebody brings one: the cause may pass (an
+// error of the device, a wrong owner), and may be the same on all nodes.
+bool Group::lacks_snapshot() const {
+  return !compactor_ && !reader_ && !(catch_up_ && catch_up_->has_snapshot());
+}
+
+std::vector<segments::Summary> Group::usable_snapshots(const Context& context) const {
+  if (lacks_snapshot()) return {};
+  return context.archive.files(id_, segments::FileKind::snapshot);
+}
+
+void Group::remove_snapshots(Context& context) {
   for (const segments::Summary& snapshot : context.archive.files(id_, segments::FileKind::snapshot)) {
     context.archive.remove(snapshot.name(), context.out.disk);
   }
-  for (const segments::Damage& damage : context.archive.damages(id_)) {
-    if (damage.file.kind == segments::FileKind::snapshot)
-      context.archive.remove(damage.file, context.out.disk);
-  }
-  if (!context.archive.free(id_, segments::FileKind::snapshot)) return;
-  begin_catch_up(core_.base().index, whom_to_ask(), context);
+  for (const segments::FileName& name : damaged_snapshots(context))
+    context.archive.remove(name, context.out.disk);
 }
 
 // Of the history that is yet to be brought, the log here has the first entry, or one that was never committed in its place.
@@ -433,7 +439,7 @@ bool Group::can_begin_segment(const Context& context) const {
 void Group::catch_up(Context& context) {
   REEL_ASSERT(catch_up_);
   if (catch_up_->failed()) {
-    for (const segments::Summary& snapshot : context.archive.files(id_, segments::FileKind::snapshot)) {
+    for (const segments::Summary& snapshot : usable_snapshots(context)) {
       if (snapshot.end.entry.index > state_.applied())
         context.archive.remove(snapshot.name(), context.out.disk);
     }
@@ -490,6 +496,7 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
     return;
   }
   if (!catch_up_) return;
+  if (reply.snapshot && !reply.blocks.empty() && lacks_snapshot()) remove_snapshots(context);
   const auto kind = reply.snapshot ? segments::FileKind::snapshot : segments::FileKind::segment;
   if (context.archive.removes_from({id_, kind, reply.index}))
     return note(NoteMark{"group.waits_for_a_name"}, context);  // it asks again
@@ -612,7 +619,7 @@ bool Group::answer_archive(const Ask& ask, Context& context) {
 }
 
 bool Group::add_snapshot(ArchiveReply& reply, Context& context) {
-  const auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
+  const auto snapshots = usable_snapshots(context);
   const auto found = std::find_if(snapshots.begin(), snapshots.end(), [&](const segments::Summary& one) {
     const bool serves = reply.block == 0 && &one == &snapshots.back() && one.end.entry.index > reply.index;
     return serves || one.end.entry.index == reply.index;

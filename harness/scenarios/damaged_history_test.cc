@@ -196,6 +196,32 @@ TEST(Scenarios, AStateThatRotsComesFromAnotherNode) {
   });
 }
 
+// For one start no node could open its saved states. Each removed them, to fetch another one's.
+TEST(Scenarios, StatesThatNobodyCanReadStay) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      std::uint64_t count = 0;
+      for (std::uint32_t node = 1; node <= 3; ++node) {
+        while (cluster.log_begins(node) < 4 && count < 2000) commit(client, noise(count++));
+      }
+      for (std::uint32_t node = 1; node <= 3; ++node) cluster.deny_snapshots(node);
+      cluster.power_loss();
+      client.sleep(kSoon);
+      ASSERT_EQ(cluster.seen("group.no_snapshot_can_be_read"), 3u);
+      for (std::uint32_t node = 1; node <= 3; ++node) {
+        EXPECT_GT(cluster.damaged(node), 0u);
+        cluster.deny_snapshots(node, false);
+      }
+      cluster.crash(1);  // one is enough
+      cluster.restart(1);
+      commit(client, "last");
+      expect_agreement(cluster, client, 3);
+      EXPECT_EQ(log_of(client).size(), count + 1);
+    });
+  });
+}
+
 // The end of a log was damaged, passed for a write that power had cut short, and was cut off: with two such nodes, for good.
 TEST(Scenarios, S56AnEndThatRotsIsNoTornOne) {
   for (const int rotten : {1, 2, 5}) {

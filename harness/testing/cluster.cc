@@ -71,6 +71,11 @@ bool holds(const sim::Disk& disk, const sim::DiskSector& sector, std::string_vie
   return disk.durable_page(sector).text().find(bytes) != std::string_view::npos;
 }
 
+bool is_snapshot(const std::string& file) {
+  const auto name = segments::name_from(file);
+  return name && name->kind == segments::FileKind::snapshot;
+}
+
 void rot_sector(sim::Disk& disk, const sim::DiskSector& sector) { disk.rot(sector); }
 
 sim::FaultKind kind_of(DiskError error) {
@@ -152,6 +157,7 @@ struct Cluster::World {
   sim::World& world = cluster.world();
   harness::Oracles& oracles = cluster.oracles();
   std::set<NodeId> damaged;  // their disks, by the test: they may stop
+  std::set<NodeId> denied;   // their snapshots
   std::map<NodeId, std::string> stopped;
   std::uint64_t clients = 0;
   std::uint64_t running = 0;  // programs that have not ended
@@ -600,8 +606,7 @@ std::size_t Cluster::rot_snapshots(std::uint32_t node, bool entirely, std::size_
   const sim::Disk& disk = world_->world.disk(NodeId(node));
   std::vector<std::string> names;  // in order of what they cover, within a partition
   for (const io::FileEntry& file : disk.files()) {
-    const auto name = segments::name_from(file.name);
-    if (name && name->kind == segments::FileKind::snapshot) names.push_back(file.name);
+    if (is_snapshot(file.name)) names.push_back(file.name);
   }
   if (names.size() > newest) names.erase(names.begin(), names.end() - static_cast<std::ptrdiff_t>(newest));
   const auto wanted = [&](const sim::DiskSector& sector) {
@@ -609,6 +614,17 @@ std::size_t Cluster::rot_snapshots(std::uint32_t node, bool entirely, std::size_
     return std::ranges::find(names, sector.file) != names.end() && (entirely || !seal);
   };
   return world_->damage(node, wanted, rot_sector);
+}
+
+void Cluster::deny_snapshots(std::uint32_t node, bool denied) {
+  world_->damaged.insert(NodeId(node));
+  world_->denied.erase(NodeId(node));
+  if (denied) world_->denied.insert(NodeId(node));
+  world_->world.tap_disks([&nodes = world_->denied](NodeId whose, const io::DiskRequest& request) {
+    const bool fails =
+        request.verb == io::DiskVerb::open && nodes.contains(whose) && is_snapshot(request.name);
+    return fails ? sim::RequestFault{.fails = sim::FaultKind::disk_eio, .again = true} : sim::RequestFault{};
+  });
 }
 
 std::size_t Cluster::mistake(std::uint32_t node, std::string_view bytes, DiskMistake mistake) {

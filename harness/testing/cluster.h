@@ -220,6 +220,8 @@ class Cluster {
   // The same in the states that it has saved, or in the `newest` of them: in all of their content, or `entirely`, so that it
   // cannot even tell what they were.
   std::size_t rot_snapshots(std::uint32_t node, bool entirely, std::size_t newest = SIZE_MAX);
+  // The states that it has saved are whole, and cannot be opened, as if they had another owner.
+  void deny_snapshots(std::uint32_t node, bool denied = true);
   // Its disk makes this mistake with every sector that holds these bytes and is durable, or with the next read of one of them.
   std::size_t mistake(std::uint32_t node, std::string_view bytes, DiskMistake mistake);
   // The next operation of its disk that can fail so does.

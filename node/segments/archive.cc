@@ -105,14 +105,6 @@ bool Archive::free(const FileName& name) const {
          !leaving_.contains(name);
 }
 
-bool Archive::free(GroupId group, FileKind kind) const {
-  const auto none = [&](const auto& by_name) {
-    const auto next = by_name.lower_bound({group, kind, Index()});
-    return next == by_name.end() || next->first.group != group || next->first.kind != kind;
-  };
-  return none(files_) && none(broken_) && none(leaving_);
-}
-
 std::optional<Seal> Archive::take_draft(GroupId group, Index wanted) {
   const auto it = drafts_.lower_bound({group, FileKind::snapshot, wanted});
   if (it == drafts_.end() || it->first.group != group) return std::nullopt;

@@ -110,8 +110,6 @@ class Archive {
   void remove_drafts(GroupId group, Index last, node::DiskQueue& out);
   // Nothing is left of a file of this name: a writer may make one.
   [[nodiscard]] bool free(const FileName& name) const;
-  // The same for all files of this kind.
-  [[nodiscard]] bool free(GroupId group, FileKind kind) const;
   // The whole ones, in the order of their indexes.
   [[nodiscard]] std::vector<Summary> files(GroupId group, FileKind kind) const;
   // The whole segments of a group by number, from the oldest on; nullptr: there are not so many. Valid until the next call that
