@@ -223,6 +223,7 @@ void Group::handle(raft::RoleChanged& effect, Context& context) {
     inherits_ = false;
     fail_clients(context);
   } else {
+    leads_since_ = context.now.monotonic;
     inherits_ = true;
     for (const NodeId member : core_.configuration().members()) spaces_[member].heard = context.now.monotonic;
   }

@@ -200,6 +200,8 @@ class Group {
   void transfer(NodeId target, Context& context);
   // Of this partition, if this node leads it: voters that are here, hold all that is committed, and have space for more.
   std::vector<NodeId> able_to_lead() const;
+  // When this node became its leader the last time.
+  io::Instant leads_since() const { return leads_since_; }
 
   // When pump() must be called again at the latest.
   io::Instant deadline() const;
@@ -530,6 +532,7 @@ class Group {
   std::unique_ptr<StateMachine> machine_;
   raft::Output effects_;
   std::array<io::Instant, raft::kTimers> deadlines_;
+  io::Instant leads_since_{};
   std::uint64_t elections_timed_ = 0;
   CommitPause pause_;
   HardState noted_;

@@ -1,8 +1,23 @@
 #include "node/leader_balance.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace reel::node {
+namespace {
+
+// In the order in which a node lets go of them.
+std::vector<const LeadershipView*> movable(const std::vector<LeadershipView>& groups, NodeId self) {
+  std::vector<const LeadershipView*> led;
+  for (const LeadershipView& view : groups) {
+    if (view.leader == self) led.push_back(&view);
+  }
+  std::ranges::sort(led, {}, [](const LeadershipView* view) { return std::pair(view->since, view->group); });
+  if (!led.empty()) led.pop_back();
+  return led;
+}
+
+}  // namespace
 
 void LeaderBalance::start(io::Instant now) {
   if (interval_.ns > 0) due_ = now + interval_;
@@ -39,19 +54,18 @@ std::vector<Handover> LeaderBalance::decide(const std::vector<LeadershipView>& g
   std::size_t fewest = leads[self_];
   for (const auto& [node, count] : leads) fewest = std::min(fewest, count);
   const std::size_t moves_max = std::max<std::size_t>(1, (leads[self_] - fewest) / 4);
-  for (const LeadershipView& view : groups) {
+  for (const LeadershipView* view : movable(groups, self_)) {
     if (handovers.size() == moves_max) break;
-    if (view.leader != self_) continue;
     NodeId best;
-    for (const NodeId node : view.can_lead) {
+    for (const NodeId node : view->can_lead) {
       const auto rest = rests_.find(node);
       if (rest != rests_.end() && rest->second.until > now) continue;
       if (leads[node] + 2 > leads[self_]) continue;
       if (best == NodeId() || leads[node] < leads[best]) best = node;
     }
     if (best == NodeId()) continue;
-    handovers.push_back({view.group, best});
-    given_[view.group] = {best, now};
+    handovers.push_back({view->group, best});
+    given_[view->group] = {best, now};
     --leads[self_];
     ++leads[best];
   }

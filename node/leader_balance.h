@@ -3,10 +3,12 @@
 // with any two nodes that could lead the same groups at most one apart, and nothing moves where nothing is gained: a
 // single group stays where it is.
 //
+// A node gives away what it has led longest, and never what it got last: that may be an operator's wish.
+//
 // Nobody moves while any group is without a leader. A node that loses what it was given (its disk is slow, its links are
 // bad) is left alone for a time that doubles each time, up to kRestMax.
 //
-// Cost: O(groups) each `interval`. At most a quarter of the difference moves at a time.
+// Cost: O(groups log groups) each `interval`. At most a quarter of the difference moves at a time.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +26,8 @@ struct LeadershipView {
   NodeId leader;             // 0: unknown
   bool in_transfer = false;  // led by this node, and on its way elsewhere
   std::vector<NodeId>
-      can_lead;  // led by this node: other voters that are alive and hold all that is committed
+      can_lead;         // led by this node: other voters that are alive and hold all that is committed
+  io::Instant since{};  // led by this node: from then on
 };
 
 struct Handover {
@@ -44,7 +47,7 @@ class LeaderBalance {
   io::Instant due() const { return due_; }
   // From then on.
   void start(io::Instant now);
-  // By group. Each group is in at most one handover.
+  // Each group is in at most one handover.
   std::vector<Handover> decide(const std::vector<LeadershipView>& groups, io::Instant now);
 
  private:

@@ -93,6 +93,20 @@ TEST(LeaderBalance, ANodeThatCannotLeadIsLeftAlone) {
   EXPECT_GE(leaders.moves, 4u) << "it is tried again";
 }
 
+TEST(LeaderBalance, WhatCameLastStays) {
+  // An operator's transfer would be undone within a second, though any other group would do.
+  const NodeId self(1), other(2);
+  std::vector<LeadershipView> views{{GroupId(1), self, false, {other}, io::Instant{30}},
+                                    {GroupId(2), self, false, {other}, io::Instant{20}},
+                                    {GroupId(3), self, false, {other}, io::Instant{10}}};
+  const auto moved = [&] { return LeaderBalance(self, kInterval).decide(views, io::Instant{40}); };
+  EXPECT_EQ(moved(), (std::vector<Handover>{{GroupId(3), other}}));
+  views[2].can_lead.clear();
+  EXPECT_EQ(moved(), (std::vector<Handover>{{GroupId(2), other}}));
+  views[1].can_lead.clear();
+  EXPECT_TRUE(moved().empty());
+}
+
 TEST(LeaderBalance, ADeadNodeGetsNothing) {
   // Its groups would be without a leader for an election.
   Leaders leaders({1, 1, 1, 1});

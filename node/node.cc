@@ -284,6 +284,7 @@ void Node::balance(const io::Now& now, Effects& out) {
     if (core.role() == Role::leader) {
       view.leader = stamp_.node;
       view.can_lead = group->able_to_lead();
+      view.since = group->leads_since();
     }
     views.push_back(std::move(view));
   }

@@ -405,5 +405,25 @@ TEST(Scenarios, S25ALeaderWhoseClockStoodStillDoesNotAnswerFromThePast) {
   });
 }
 
+// A node that an operator had given a partition led too many, and handed that very one back.
+TEST(Scenarios, ATransferOutlastsTheBalance) {
+  for_seeds([](std::uint64_t seed) {
+    constexpr std::uint32_t kPartitions = 6;
+    Cluster cluster({.seed = seed, .partitions = kPartitions});
+    expect_run(cluster, [&](Client& client) {
+      client.sleep(kSoon);
+      for (std::uint32_t partition = 0; partition < kPartitions; ++partition) {
+        const std::uint32_t to = others_than(cluster.leader(partition))[0];
+        ASSERT_TRUE(client.transfer(to, partition));
+        client.sleep(kSoon);
+        EXPECT_EQ(cluster.leader(partition), to);
+        std::uint32_t led = 0;
+        for (std::uint32_t each = 0; each < kPartitions; ++each) led += cluster.leader(each) == to ? 1 : 0;
+        EXPECT_EQ(led, kPartitions / 3) << "another one has moved in its place";
+      }
+    });
+  });
+}
+
 }  // namespace
 }  // namespace reel::testing
