@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "harness/command/admin.h"
 #include "harness/command/command.h"
@@ -211,28 +212,39 @@ Exit create(const PartitionFlags& flags) {
 
 constexpr io::Duration kTransferPatience = io::seconds(10);
 
+void order_transfer(real::Loop& loop, RealClient& client, const TransferCall& call) {
+  const std::string name = std::to_string(call.group.value - 1);
+  const ClientReply reply = insist(loop, client, call, kTransferPatience,
+                                   "see `reel admin partition describe " + name + "` for who leads");
+  const auto* error = std::get_if<CallError>(&reply);
+  if (error == nullptr) return;
+  if (error->code == ErrorCode::malformed) {
+    refuse("node " + std::to_string(call.to.value) + " is no voter of partition " + name +
+           ": see `reel admin partition describe " + name + "`");
+  }
+  refuse("the cluster refused (" + std::string(name_of(error->code)) + "): " + error->text);
+}
+
+// Who leads in the end. An order ends with its leadership, so each new leader is told. Once: while it tries, it takes no appends.
+NodeId hand_over(real::Loop& loop, RealClient& client, const TransferCall& call, NodeId leader) {
+  order_transfer(loop, client, call);
+  const io::Instant until = real::monotonic_now() + kTransferPatience;
+  while (true) {
+    const NodeId former = std::exchange(leader, leader_of(survey(loop, client), call.group));
+    if (leader == call.to || real::monotonic_now() >= until) return leader;
+    if (leader != former && leader != NodeId()) order_transfer(loop, client, call);
+    loop.io().provider->getTimer().afterDelay(50 * kj::MILLISECONDS).wait(loop.wait_scope());
+  }
+}
+
 Exit transfer(const PartitionFlags& flags) {
   real::Loop loop;
   RealClient client(loop, flags.connect, kSurveyPatience);
   const GroupId group(flags.partition + 1);
   const NodeId to(flags.to);
   const NodeId before = leader_of(survey(loop, client), group);
+  const NodeId leader = hand_over(loop, client, {group, to}, before);
   const std::string name = std::to_string(flags.partition);
-  const ClientReply reply = insist(loop, client, TransferCall{group, to}, kTransferPatience,
-                                   "see `reel admin partition describe " + name + "` for who leads");
-  if (const auto* error = std::get_if<CallError>(&reply)) {
-    if (error->code == ErrorCode::malformed) {
-      refuse("node " + std::to_string(flags.to) + " is no voter of partition " + name +
-             ": see `reel admin partition describe " + name + "`");
-    }
-    refuse("the cluster refused (" + std::string(name_of(error->code)) + "): " + error->text);
-  }
-  const io::Instant until = real::monotonic_now() + kTransferPatience;
-  NodeId leader = leader_of(survey(loop, client), group);
-  while (leader != to && real::monotonic_now() < until) {
-    loop.io().provider->getTimer().afterDelay(50 * kj::MILLISECONDS).wait(loop.wait_scope());
-    leader = leader_of(survey(loop, client), group);
-  }
   if (flags.json) {
     fmt::print("{}\n",
                nlohmann::ordered_json{
