@@ -9,6 +9,15 @@
 namespace reel::testing {
 namespace {
 
+// Until the logs of the first so many nodes begin behind a snapshot; how many transactions that took.
+std::uint64_t commit_until_compacted(Cluster& cluster, Client& client, std::uint32_t nodes) {
+  std::uint64_t count = 0;
+  for (std::uint32_t node = 1; node <= nodes; ++node) {
+    while (cluster.log_begins(node) < 4 && count < 2000) commit(client, noise(count++));
+  }
+  return count;
+}
+
 // The node has applied transactions that it had no room to pack, and the others have dropped them; then one of them rots there.
 void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t node, std::uint64_t others = 2) {
   commit(client, "first");
@@ -175,10 +184,7 @@ TEST(Scenarios, AStateThatRotsComesFromAnotherNode) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
-      std::uint64_t count = 0;
-      for (std::uint32_t node = 1; node <= 3; ++node) {
-        while (cluster.log_begins(node) < 4 && count < 2000) commit(client, noise(count++));
-      }
+      const std::uint64_t count = commit_until_compacted(cluster, client, 3);
       // Its log begins where it will, and the others' newest states are older or newer than that; then nothing is appended.
       client.sleep(io::milliseconds(50) * static_cast<std::int64_t>(seed));
       for (const std::uint32_t node : {cluster.leader(), cluster.follower(1)}) {
@@ -201,10 +207,7 @@ TEST(Scenarios, StatesThatNobodyCanReadStay) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
-      std::uint64_t count = 0;
-      for (std::uint32_t node = 1; node <= 3; ++node) {
-        while (cluster.log_begins(node) < 4 && count < 2000) commit(client, noise(count++));
-      }
+      const std::uint64_t count = commit_until_compacted(cluster, client, 3);
       for (std::uint32_t node = 1; node <= 3; ++node) cluster.deny_snapshots(node);
       cluster.power_loss();
       client.sleep(kSoon);
@@ -257,8 +260,7 @@ TEST(Scenarios, S57TheMiddleRotsWhileNobodyLeads) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
-      std::uint64_t count = 0;
-      while (cluster.log_begins(1) < 4 && count < 2000) commit(client, noise(count++));
+      std::uint64_t count = commit_until_compacted(cluster, client, 1);
       for (int i = 0; i < 6; ++i, ++count) commit(client, "entry " + std::to_string(i) + ";");
       for (int round = 0; round < 3; ++round) {
         const std::uint32_t leader = next_leader(cluster, client);
