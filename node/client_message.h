@@ -53,6 +53,10 @@ struct FeedCall {
   io::Duration wait;            // long poll: answer at the latest after this, empty if nothing came
   std::uint64_t from_time = 0;  // HLC nanoseconds; 0: from any time
   FeedFilter filter{};
+  // For who copies a log. Entries that only burn requests take no id, so a reader by ids misses those between two answers. With this
+  // the answer says at which index to go on, and begins at this one: 1 is the log's first, 0 the one that holds `from`. Else `from` is
+  // the next id there. Neither with a time nor with a filter.
+  std::optional<Index> entry{};
   bool operator==(const FeedCall&) const = default;
 };
 
@@ -178,6 +182,9 @@ struct RetentionCall {
 // locks. Only for a partition that holds what was before them and nothing else (node/log/foreign_entry.h): one that is restored
 // from a backup. Answered with the high-water mark behind them when all are committed. An error says nothing of them: see
 // how far the log goes, and go on from there. out_of_order: they do not go on where the log ends.
+//
+// Ids do not tell how many entries without transactions a log has taken. So it passes over those at its end that come again; and no
+// call is to be sent behind one that ends with such an entry before that is answered.
 struct RestoreCall {
   GroupId group;
   std::vector<Bytes> entries;  // payloads of transaction entries, contiguous
@@ -290,6 +297,7 @@ struct FeedResult {
   // call's beginning and `next` was looked at, and nothing else there matches.
   std::vector<CommittedRecord> matches{};
   std::optional<TxnId> next{};
+  Index next_entry{};  // of a call by entry, if anything was there: behind what was looked at
   bool operator==(const FeedResult&) const = default;
 };
 
@@ -313,6 +321,8 @@ struct ResolveResult {
 
 struct HighWaterResult {
   TxnId high_water;
+  Index applied{};     // if it is linearizable: the entry that it is as of
+  Index base_index{};  // likewise: as in GroupStatus
   bool operator==(const HighWaterResult&) const = default;
 };
 
@@ -342,6 +352,7 @@ struct GroupStatus {
   Index last;
   Index commit;
   Index applied;
+  Index base_index;  // of a restored log: added to `applied`, it gives AppendCall::opened
   TxnId high_water;
   std::uint64_t sessions = 0;
   TxnId first_kept;                 // the first transaction that this node can bring

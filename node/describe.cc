@@ -116,6 +116,7 @@ struct Call {
   }
   std::string operator()(const FeedCall& call) const {
     std::string text = in_group(call.group) + "feed from " + number(call.from.value);
+    if (call.entry) text += " by entry " + number(call.entry->value);
     if (call.from_time != 0) text += " since time " + number(call.from_time);
     if (call.filter.header_mask != 0)
       text += ", header & " + number(call.filter.header_mask) + " = " + number(call.filter.header_value);

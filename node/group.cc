@@ -527,6 +527,7 @@ GroupStatus Group::status() const {
   status.role = core_.resolving() ? Role::candidate : core_.role();
   status.lost = lost().value_or(Index());
   status.term = core_.term();
+  status.base_index = state_.base_index();
   status.leader = core_.leader();
   status.first = core_.first_index();
   status.last = core_.last_index();

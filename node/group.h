@@ -485,7 +485,9 @@ class Group {
   bool answer_archive(const Ask& ask, Context& context);
   bool add_snapshot(ArchiveReply& reply, Context& context);
   bool add_history(ArchiveReply& reply, Context& context);
-  std::expected<History, segments::Lack> read_history(TxnId from, std::uint64_t bytes_max, Context& context);
+  // `first`: the entry to begin with; 0: the one that holds `from`.
+  std::expected<History, segments::Lack> read_history(TxnId from, std::uint64_t bytes_max, Context& context,
+                                                      Index first = {});
   std::expected<Entry, segments::Lack> entry_in_history(Index index, Context& context);
   std::expected<TxnId, segments::Lack> first_in_history(std::uint64_t time, Context& context);
 

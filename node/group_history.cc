@@ -676,19 +676,20 @@ bool Group::add_history(ArchiveReply& reply, Context& context) {
 // may reach further back than the state knows places in it. Behind it everything comes, requests that were burned too, though
 // they have no id. An error says that none is at hand.
 std::expected<Group::History, segments::Lack> Group::read_history(TxnId from, std::uint64_t bytes_max,
-                                                                  Context& context) {
+                                                                  Context& context, Index first) {
   History history;
   std::uint64_t bytes = 0;
-  segments::Target target = from;
-  while ((history.payloads.empty() || history.last + 1 < core_.first_index()) && bytes < bytes_max) {
+  const bool by_id = first == Index();
+  segments::Target target = by_id ? segments::Target(from) : segments::Target(first);
+  while ((history.last == Index() || history.last + 1 < core_.first_index()) && bytes < bytes_max) {
     const auto block = context.archive.read(id_, target, context.out.disk);
-    if (!block && history.payloads.empty()) return std::unexpected(block.error());
+    if (!block && history.last == Index()) return std::unexpected(block.error());
     if (!block) break;
     for (const Entry& entry : (*block)->entries) {
-      if (entry.identity.kind != EntryKind::transactions) continue;
+      if (entry.identity.kind != EntryKind::transactions || entry.identity.index < first) continue;
       const auto transactions = transactions_in(entry);
       if (!transactions) return std::unexpected(segments::Lack::damaged);
-      if (history.payloads.empty() && transactions->first + transactions->count <= from) continue;
+      if (by_id && history.payloads.empty() && transactions->first + transactions->count <= from) continue;
       if (!feed_has_room(history.payloads.size(), bytes + entry.payload.size(), bytes_max)) return history;
       bytes += entry.payload.size();
       history.payloads.push_back(entry.payload);

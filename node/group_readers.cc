@@ -41,7 +41,8 @@ void Group::on_feed(io::CallId call, const FeedCall& feed, Context& context) {
   if (feeds_.size() + lookups_.size() >= options_.feeds_waiting_max) {
     return refuse_overloaded(call, kReadAgain, context);
   }
-  if ((feed.filter.header_value & ~feed.filter.header_mask) != 0) {
+  const bool selects = feed.from_time != 0 || !feed.filter.empty();
+  if ((feed.filter.header_value & ~feed.filter.header_mask) != 0 || (feed.entry && selects)) {
     return refuse(call, ErrorCode::malformed, context);
   }
   const auto at = static_cast<std::uint64_t>(context.now.monotonic.ns);
@@ -66,7 +67,8 @@ bool Group::answer_feed(WaitingFeed& waiting, Context& context) {
     if (*first < state_.next_id()) feed.from_time = 0;
   }
   if (feed.from < state_.base().next) return refuse_dropped(waiting.call, context);
-  if (feed.from < state_.next_id()) {
+  const Index entry = feed.entry.value_or(Index());
+  if (entry == Index() ? feed.from < state_.next_id() : entry <= state_.applied()) {
     return feed.filter.empty() ? answer_entries(waiting, context) : answer_matches(waiting, context);
   }
   if (waiting.deadline > context.now.monotonic) return false;
@@ -123,23 +125,19 @@ bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
   FeedResult result;
   result.high_water = state_.next_id();
   std::uint64_t bytes = 0;
-  Index at;
-  if (waiting.feed.from < state_.first_id()) {
-    auto history = read_history(waiting.feed.from, waiting.feed.bytes_max, context);
+  Index at = waiting.feed.entry.value_or(Index());
+  if (at == Index() ? waiting.feed.from < state_.first_id() : at < core_.first_index()) {
+    auto history = read_history(waiting.feed.from, waiting.feed.bytes_max, context, at);
     if (!history) return refuse_lack(waiting.call, waiting.feed.from, history.error(), context);
     note(NoteMark{"group.feeds_history"}, context);
     result.entries = std::move(history->payloads);
     for (const Bytes& payload : result.entries) bytes += payload.size();
     fed_bytes_ += bytes;
     at = history->last + 1;
-    if (at < core_.first_index()) {
-      reply(waiting.call, std::move(result), context);
-      return true;
-    }
-  } else {
+  } else if (at == Index()) {
     at = state_.entry_of(waiting.feed.from);
   }
-  for (; at <= state_.applied(); ++at) {
+  for (; at >= core_.first_index() && at <= state_.applied(); ++at) {
     const EntryIdentity identity = *core_.at(at);
     if (identity.kind != EntryKind::transactions) continue;
     if (!feed_has_room(result.entries.size(), bytes + identity.size, waiting.feed.bytes_max)) break;
@@ -153,6 +151,7 @@ bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
     fed_bytes_ += body->size();
     result.entries.push_back(*body);
   }
+  if (waiting.feed.entry) result.next_entry = at;
   reply(waiting.call, std::move(result), context);
   return true;
 }
@@ -359,7 +358,9 @@ bool Group::answer_reads(Context& context) {
 
 void Group::answer_read(const WaitingRead& read, Context& context) {
   if (read.question) return reply_for_cluster({read.call, coordinator_->answer(*read.question)}, context);
-  if (read.partition == GroupId()) return reply(read.call, HighWaterResult{state_.next_id()}, context);
+  if (read.partition == GroupId())
+    return reply(read.call, HighWaterResult{state_.next_id(), state_.applied(), state_.base_index()},
+                 context);
   const bool exists = read.partition.value <= coordinator_->partitions();
   refuse(read.call, exists ? ErrorCode::unavailable : ErrorCode::no_such_partition, context);
 }

@@ -1,7 +1,6 @@
 // Entries of another log, committed as they are: a partition that goes on from a backup (group.h). They are checked, since no
 // leader of this cluster has decided them, and taken only where the log ends. So it is the log that they come from, or its
-// beginning. If that is not there any more, the first of them is a base (log/log_state.h), which an empty partition takes, and no
-// other.
+// beginning. The first of them is a base (log/log_state.h), which an empty partition takes, and no other.
 #include <algorithm>
 
 #include "io/ports/assert.h"
@@ -22,9 +21,9 @@ CallError out_of_place(TxnId next) {
                   next.value);
 }
 
-bool is_base(const Bytes& entry) {
+bool stands_for_transactions(const Bytes& entry) {
   const auto parsed = log::parse_entry(entry.span());
-  return parsed && log::base_in(parsed->header);
+  return parsed && log::base_in(parsed->header) && parsed->header.first_id > TxnId();
 }
 
 }  // namespace
@@ -37,7 +36,7 @@ void Group::on_restore(io::CallId call, const RestoreCall& restore, Context& con
     return log::parse_foreign_entry(entry.span()).has_value();
   });
   if (!sound) return refuse(call, ErrorCode::malformed, context);
-  if (machine_ && std::ranges::any_of(restore.entries, is_base)) {
+  if (machine_ && std::ranges::any_of(restore.entries, stands_for_transactions)) {
     constexpr const char* kWhy =
         "the partition has a state machine, which needs all transactions, and the first ones are gone: "
         "restore into nodes without one, or a backup that has them";
@@ -53,7 +52,7 @@ bool Group::propose_restored(Context& context) {
       ++i;
       continue;
     }
-    if (!has_room_for_entry(context) || context.lacks_space) return any;
+    if (!has_room_for_entry(context) || context.lacks_space) break;
     if (std::exchange(inherits_, false)) take_over(context);
     any = true;
     const Bytes payload = std::exchange(restoring_[i].entries[restoring_[i].proposed], {});
@@ -67,6 +66,7 @@ bool Group::propose_restored(Context& context) {
       restoring_.erase(restoring_.begin() + static_cast<std::ptrdiff_t>(i));
     }
   }
+  answer_restored(context);  // those that were all passed over
   return any;
 }
 
@@ -75,6 +75,12 @@ bool Group::take_restored(const Bytes& payload, Context& context) {
   const auto entry = log::parse_foreign_entry(payload.span());
   REEL_ASSERT(entry.has_value());  // or it was refused at the door
   const log::EntryHeader& header = entry->header;
+  const bool is_restored = base_ != Index() || state_.base() != log::Base();
+  const bool has_it = header.transactions == 0 && header.first_id == next_id_ && header.time <= last_time_;
+  if (is_restored && has_it) {
+    note(NoteMark{"group.restored_again"}, context);
+    return true;
+  }
   if (const auto base = log::base_in(header)) {
     if (next_id_ != TxnId() || last_time_ != 0) return false;
     next_id_ = base->next;

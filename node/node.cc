@@ -656,7 +656,7 @@ void Node::pump_groups(Context& context) {
     Group& group = *groups_[i];
     while (group.pump(context)) {
     }
-    has_base_ = has_base_ || group.state().base() != log::Base();
+    has_base_ = has_base_ || group.state().base().next > TxnId();
     due_[i] = group.rests() ? group.deadline() : kAwake;
   }
   while (replayed_ < groups_.size() && groups_[replayed_]->replayed()) ++replayed_;

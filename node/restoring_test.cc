@@ -217,12 +217,15 @@ TEST_F(RestoringTest, OnlyAnEmptyPartitionTakesABase) {
   const RestoreCall base{GroupId(1), {late.front()}};
   EXPECT_EQ(refusal<HighWaterResult>(from, base).code, ErrorCode::out_of_order);
   ASSERT_NE(ask<HighWaterResult>(to, base), nullptr);
-  EXPECT_EQ(refusal<HighWaterResult>(to, base).code, ErrorCode::out_of_order);
+  ASSERT_NE(ask<HighWaterResult>(to, base), nullptr);  // it is passed over
+  const Bytes other = Bytes::copy_of(log::encode_base({TxnId(8), late_time}));
+  EXPECT_EQ(refusal<HighWaterResult>(to, RestoreCall{GroupId(1), {other}}).code, ErrorCode::out_of_order);
   const Bytes impossible = Bytes::copy_of(log::encode_base({TxnId(7), 6}));
   EXPECT_EQ(refusal<HighWaterResult>(to, RestoreCall{GroupId(1), {impossible}}).code, ErrorCode::malformed);
   const std::vector<Bytes> rest(late.begin() + 1, late.end());
   ASSERT_NE(ask<HighWaterResult>(to, RestoreCall{GroupId(1), rest}), nullptr);
   EXPECT_EQ(entries_of(to, TxnId(7)), rest);
+  EXPECT_EQ(refusal<HighWaterResult>(to, base).code, ErrorCode::out_of_order);
 }
 
 }  // namespace

@@ -12,6 +12,7 @@ namespace {
 constexpr std::uint16_t kVersion = 1;
 constexpr std::uint16_t kWithCluster = 1;
 constexpr std::uint16_t kWithBase = 2;
+constexpr std::uint16_t kWithBaseIndex = 4;
 constexpr std::size_t kHeaderBytes = 8;
 constexpr std::size_t kItemSizeBytes = sizeof(std::uint32_t);
 
@@ -36,8 +37,9 @@ StateSaver::StateSaver(const log::LogState& log, const cluster::ClusterState* cl
                        const StateMachine* machine) {
   const std::string name = machine == nullptr ? "" : machine->name();
   REEL_CHECK(name.empty() == (machine == nullptr) && name.size() <= kMachineNameBytesMax);
-  item_ =
-      header_of((cluster != nullptr ? kWithCluster : 0) | (log.base() != log::Base() ? kWithBase : 0), name);
+  item_ = header_of((cluster != nullptr ? kWithCluster : 0) | (log.base() != log::Base() ? kWithBase : 0) |
+                        (log.base().index != Index() ? kWithBaseIndex : 0),
+                    name);
   bytes_bound_ = item_.size();
   const BuiltInMachine* const built_in[] = {&log, cluster};
   for (const BuiltInMachine* part : built_in) {
@@ -163,10 +165,11 @@ std::string StateLoader::take_header(const std::byte* at) {
   if (io::load<std::uint16_t>(at) != kVersion) return "state of an unknown version";
   size_ = io::load<std::uint32_t>(at + 4);
   const auto parts = io::load<std::uint16_t>(at + 2);
-  if ((parts & ~kWithBase) != (state_.cluster ? kWithCluster : 0) || size_ > kMachineNameBytesMax) {
+  const int of_base = (parts & kWithBase) != 0 ? kWithBase | kWithBaseIndex : 0;
+  if ((parts & ~of_base) != (state_.cluster ? kWithCluster : 0) || size_ > kMachineNameBytesMax) {
     return "state of another kind of partition";
   }
-  if ((parts & kWithBase) != 0) state_.log.expect_base();
+  if (of_base != 0) state_.log.expect_base((parts & kWithBaseIndex) != 0);
   step_ = Step::name;
   return size_ == 0 ? take_name({}) : "";
 }

@@ -1,6 +1,6 @@
 // The replicated state of a partition (partition_state.h) as bytes, written and read in pieces.
 //
-//   0  u16 version = 1     2  u16 parts (1: the cluster's follows; 2: the log has a base)
+//   0  u16 version = 1     2  u16 parts (1: the cluster's follows; 2: the log has a base; 4: that has an index)
 //   4  u32 n: bytes of the name of a user's state machine
 //   8  that name; without a machine n is zero, and nothing of one follows
 //      the log's (node/log/log_snapshot.h), then the cluster's (node/cluster/cluster_snapshot.h), then the machine's: its items,

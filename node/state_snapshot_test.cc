@@ -101,13 +101,14 @@ void live(Draw& draw, log::LogState& state, std::uint64_t entries) {
   }
 }
 
-// The log came back from a backup without its first transactions.
-void begin_late(log::LogState& state) {
+// The log came back from a backup, with or without its first transactions.
+void begin_restored(log::LogState& state, std::uint64_t how) {
+  const log::Base bases[] = {{TxnId(700), 9000}, {TxnId(700), 9000, Index(5000)}, {TxnId(), 1, Index(5000)}};
   EntryIdentity identity;
   identity.term = Term(1);
   identity.index = Index(1);
   identity.kind = EntryKind::transactions;
-  ASSERT_TRUE(state.apply(identity, log::encode_base({TxnId(700), 9000})).has_value());
+  ASSERT_TRUE(state.apply(identity, log::encode_base(bases[how % std::size(bases)])).has_value());
 }
 
 // ---- the cluster's part
@@ -189,7 +190,7 @@ TEST(StateSnapshot, BuiltInMachinesAreRestoredAsAnyOther) {
     Draw draw(seed);
     const StateKind kind{draw_options(draw), true};
     PartitionState original = kind.begin();
-    if (draw.below(2) == 0) begin_late(original.log);
+    if (draw.below(2) == 0) begin_restored(original.log, seed);
     live(draw, original.log, draw.below(200));
     live(draw, *original.cluster, draw.below(200));
     PartitionState copy = kind.begin();
@@ -207,7 +208,7 @@ TEST(StateSnapshot, ALoadedLogGoesOnAsTheOriginal) {
     Draw draw(seed);
     const log::LogOptions options = draw_options(draw);
     log::LogState original(options);
-    if (seed % 3 == 0) begin_late(original);
+    if (seed % 3 == 0) begin_restored(original, seed / 3);
     live(draw, original, draw.below(120));
     log::LogState loaded = load(save(original), options, false, draw).log;
     ASSERT_EQ(save(loaded), save(original)) << "seed " << seed;
@@ -281,7 +282,7 @@ TEST(StateSnapshot, WhatIsDamagedIsRefusedOrMeansWhatItSays) {
     const log::LogOptions options = draw_options(draw);
     log::LogState log(options);
     cluster::ClusterState cluster;
-    if (seed % 3 == 0) begin_late(log);
+    if (seed % 3 == 0) begin_restored(log, seed / 3);
     live(draw, log, 30);
     live(draw, cluster, 40);
     const Saved whole = save(log, &cluster);

@@ -81,8 +81,7 @@ std::vector<SubmissionLine> parse_input(const std::string& path) {
 // Of each partition: an index that is applied, and who leads.
 struct Outlook {
   Index opened;
-  NodeId leader;         // 0: unknown
-  bool dropped = false;  // some of its history is
+  NodeId leader;  // 0: unknown
 };
 using Outlooks = std::map<std::uint32_t, Outlook>;
 
@@ -93,7 +92,7 @@ Outlooks look_ahead(real::Loop& loop, RealClient& client, const SubmitFlags& fla
       io::milliseconds(static_cast<std::int64_t>(std::max<std::uint64_t>(flags.deadline_ms, 1))),
       "nothing was sent");
   for (const GroupStatus& group : status.groups) {
-    prospects[group.group.value - 1] = {group.applied, group.leader, group.first_kept > TxnId()};
+    prospects[group.group.value - 1] = {group.applied + group.base_index.value, group.leader};
   }
   return prospects;
 }
@@ -428,22 +427,6 @@ void check_based_on(real::Loop& loop, RealClient& client, const std::vector<Subm
   }
 }
 
-// A log that came back from a backup without its beginning takes no session for new that was drawn by an index of its own: it says
-// by which. Only whoever has no session yet may ask so, since its answer is the same for one that was dropped.
-void draw_where_history_is_dropped(real::Loop& loop, RealClient& client, const std::vector<Work>& works,
-                                   const SessionId& session, io::Duration patience, Outlooks& prospects) {
-  std::set<std::uint32_t> used;
-  for (const Work& work : works) used.insert(work.partition);
-  for (const std::uint32_t partition : used) {
-    Outlook& prospect = prospects.at(partition);
-    if (!prospect.dropped) continue;
-    const ResolveCall look{GroupId(partition + 1), session, prospect.opened, Sequence(1), false};
-    const ClientReply reply = insist(loop, client, look, patience, "nothing was sent");
-    const auto* error = std::get_if<CallError>(&reply);
-    if (error != nullptr && error->code == ErrorCode::expired) prospect.opened = Index(error->limit);
-  }
-}
-
 // What a repetition has to be told.
 std::string opened_text(const std::vector<Work>& works, const Outlooks& prospects) {
   std::set<std::uint32_t> used;
@@ -530,7 +513,6 @@ Exit submit(const SubmitFlags& flags) {
   std::vector<Work> works = plan(lines, flags.partitions, prospects);
   const io::Duration patience = io::milliseconds(static_cast<std::int64_t>(flags.deadline_ms));
   check_based_on(loop, client, lines, works, patience);
-  if (flags.session.empty()) draw_where_history_is_dropped(loop, client, works, session, patience, prospects);
   if (loop.heard_stop_signal()) refuse("interrupted: nothing was sent");
   SubmitHost host(loop, client, flags, lines, works, session, prospects);
   submitting = &host;

@@ -203,6 +203,8 @@ void write(schema::Reader::FeedParams::Builder to, const FeedCall& call) {
   to.setCredit(call.bytes_max);
   to.setWaitNs(static_cast<std::uint64_t>(call.wait.ns));
   to.setFromTime(call.from_time);
+  to.setByEntry(call.entry.has_value());
+  to.setEntry(call.entry.value_or(Index()).value);
   if (call.filter.empty()) return;
   auto filter = to.initFilter();
   filter.setHeaderMask(call.filter.header_mask);
@@ -220,6 +222,7 @@ std::expected<FeedCall, CallError> read(schema::Reader::FeedParams::Reader from,
   call.bytes_max = std::min(from.getCredit(), kFeedCallBytesMax);
   call.wait = duration_of(from.getWaitNs());
   call.from_time = from.getFromTime();
+  if (from.getByEntry()) call.entry = Index(from.getEntry());
   const auto filter = from.getFilter();
   call.filter.header_mask = filter.getHeaderMask();
   call.filter.header_value = filter.getHeaderValue();

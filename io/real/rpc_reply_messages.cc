@@ -141,6 +141,7 @@ void write(schema::FeedResult::Builder to, const ClientReply& reply) {
   if (result->next) return write(to.initMatches(), *result);
   auto batch = to.initEntries();
   batch.setHighWater(result->high_water.value);
+  batch.setNextEntry(result->next_entry.value);
   batch.setChecksum(wire::checksum_of(*result));
   auto entries = batch.initEntries(static_cast<unsigned>(result->entries.size()));
   for (unsigned i = 0; i < entries.size(); ++i) entries.set(i, data_of(result->entries[i]));
@@ -160,6 +161,8 @@ void write(schema::HighWaterResult::Builder to, const ClientReply& reply) {
   const auto* result = std::get_if<HighWaterResult>(&reply);
   REEL_CHECK(result != nullptr);
   to.setHighWater(result->high_water.value);
+  to.setApplied(result->applied.value);
+  to.setBaseIndex(result->base_index.value);
 }
 
 namespace {
@@ -178,6 +181,7 @@ void write(schema::Status::Group::Builder to, const GroupStatus& group) {
   to.setFirstKept(group.first_kept.value);
   to.setHistoryBytes(group.history_bytes);
   if (!group.kept_for.empty()) to.setKeptFor(text_of(group.kept_for));
+  to.setBaseIndex(group.base_index.value);
   to.setLostIndex(group.lost.value);
   auto peers = to.initPeers(static_cast<unsigned>(group.peers.size()));
   for (unsigned i = 0; i < peers.size(); ++i) {
@@ -204,6 +208,7 @@ std::expected<GroupStatus, std::string> read(schema::Status::Group::Reader from)
   group.first_kept = TxnId(from.getFirstKept());
   group.history_bytes = from.getHistoryBytes();
   group.kept_for = string_of(from.getKeptFor());
+  group.base_index = Index(from.getBaseIndex());
   group.lost = Index(from.getLostIndex());
   const auto peers = from.getPeers();
   if (peers.size() > wire::kPeerStatusesMax) return refuse("status of a group has too many peers");
@@ -453,6 +458,7 @@ ReadReply read(schema::FeedResult::Reader from, const FrameMemory& memory) {
   if (entries.size() > kFeedEntriesMax) return refuse("feed result has too many entries");
   FeedResult result;
   result.high_water = TxnId(batch.getHighWater());
+  result.next_entry = Index(batch.getNextEntry());
   result.entries.reserve(entries.size());
   std::uint64_t bytes = 0;
   for (const auto entry : entries) {
@@ -479,7 +485,7 @@ ReadReply read(schema::QueryResult::Reader from, const FrameMemory& memory) {
 ReadReply read(schema::HighWaterResult::Reader from) {
   if (from.isError()) return read(from.getError());
   if (!from.isHighWater()) return refuse("unknown answer to a high-water call");
-  return HighWaterResult{TxnId(from.getHighWater())};
+  return HighWaterResult{TxnId(from.getHighWater()), Index(from.getApplied()), Index(from.getBaseIndex())};
 }
 
 ReadReply read(schema::PartitionsResult::Reader from) {

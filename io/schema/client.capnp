@@ -170,7 +170,8 @@ struct ReaderGroupsResult {
 }
 
 interface Reader {
-  feed @0 (from :UInt64, credit :UInt32, waitNs :UInt64, fromTime :UInt64, filter :FeedFilter) -> FeedResult;
+  feed @0 (from :UInt64, credit :UInt32, waitNs :UInt64, fromTime :UInt64, filter :FeedFilter, byEntry :Bool, entry :UInt64)
+      -> FeedResult;
   # Committed transactions in order, from id `from` on, as whole entries; the first entry may begin before
   # `from`. At most `credit` bytes (limit 8 MiB), but at least one entry if there is any. If nothing is
   # committed at `from` yet, the answer waits until something is, at most `waitNs`, and is then empty. Call
@@ -188,6 +189,10 @@ interface Reader {
   # With a filter the answer has `matches` instead of `entries`: those transactions alone to which all of the filter
   # applies, at most `credit` bytes of records, but at least one if there is any. It waits for a match, but also comes
   # without one when the node has looked at enough: go on at its `next`.
+  #
+  # `byEntry` is for who copies a log, without time or filter. Entries that only burn requests take no id, so a reader by ids
+  # misses those between two answers. The answer has `nextEntry` then: give it as `entry` of the next call, to any node, with the
+  # next id as `from`. Entry 1 is the log's first, 0 the one that holds `from`.
 
   highWater @1 (linearizable :Bool = true) -> HighWaterResult;
   # The id that the next transaction will get. Linearizable: at least everything that anybody was told was
@@ -461,7 +466,11 @@ struct FeedBatch {
   # no ids.
 
   checksum @2 :UInt64;
-  # Begin with sum = highWater; for each entry sum = XXH3 of the entry, seeded with sum.
+  # Begin with sum = highWater; for each entry sum = XXH3 of the entry, seeded with sum; likewise of `nextEntry` as 8 bytes,
+  # unless that is 0.
+
+  nextEntry @3 :UInt64;
+  # Of a feed by entry: the index behind all that the node looked at. 0 if it had nothing there, and of other feeds.
 }
 
 struct HighWaterResult {
@@ -469,6 +478,8 @@ struct HighWaterResult {
     highWater @0 :UInt64;
     error @1 :CallError;
   }
+  applied @2 :UInt64;    # if it is linearizable: the index of the entry that it is as of
+  baseIndex @3 :UInt64;  # likewise: as in Status
 }
 
 enum ErrorCode {
@@ -580,6 +591,8 @@ struct Status {
     # Who needs history that is to go by its limits, like "reader group mailers"; empty: nobody.
     lostIndex @14 :UInt64;
     # The entry that is damaged on every node, so that nobody can lead the partition; 0: there is none.
+    baseIndex @15 :UInt64;
+    # Of a log that was restored, else 0. With the applied index added, it is what AppendBatch.opened of a new session may be.
   }
 
   struct Peer {
@@ -622,7 +635,10 @@ interface Admin {
   #
   # They must go on exactly where the partition's log ends: from its first transaction on, without gaps, and later in time. Else
   # OutOfOrder, with the id at which it ends as `limit`. An error says nothing of what became of them: see how far the log goes, and
-  # go on from there. Up to 8 calls may be on their way, in the order of their entries.
+  # go on from there. Up to 8 calls may be on their way, in the order of their entries; but none behind one that ends with an
+  # entry without transactions. Such entries are passed over if the log has them at its end already.
+  #
+  # Begin with a base (node/log/record.h): without it, a request that is repeated after its session was dropped may commit twice.
   #
   # checksum: begin with sum = partition; for each entry sum = XXH3 of the entry, seeded with sum. Malformed if it differs.
 

@@ -3,8 +3,8 @@
 //   call
 //   1 append      flags 1 ordered; u32 group, u64 session high, u64 session low, u64 opened, u64 first, u32 count,
 //                 u32 size, u64 XXH3-64 of the block; the block is a blob
-//   2 feed        flags 1 header, 2 lock; u32 group, u64 from, u32 bytes_max, u64 wait in ns, u64 from_time;
-//                 header: u32 mask, u32 value; lock: u64 low, u64 high
+//   2 feed        flags 1 header, 2 lock, 4 entry; u32 group, u64 from, u32 bytes_max, u64 wait in ns, u64 from_time;
+//                 header: u32 mask, u32 value; lock: u64 low, u64 high; entry: u64 index
 //   3 high water  flags 1 linearizable; u32 group
 //   4 status      nothing
 //   5 resolve     flags 1 burns nothing; u32 group, u64 session high, u64 session low, u64 opened, u64 sequence
@@ -35,7 +35,8 @@ constexpr std::size_t kProgressBytes = 21;
 
 std::uint8_t flags_of(const AppendCall& call) { return call.ordered ? 1 : 0; }
 std::uint8_t flags_of(const FeedCall& call) {
-  return static_cast<std::uint8_t>((call.filter.header_mask != 0 ? 1 : 0) | (call.filter.lock ? 2 : 0));
+  return static_cast<std::uint8_t>((call.filter.header_mask != 0 ? 1 : 0) | (call.filter.lock ? 2 : 0) |
+                                   (call.entry ? 4 : 0));
 }
 std::uint8_t flags_of(const HighWaterCall& call) { return call.linearizable ? 1 : 0; }
 std::uint8_t flags_of(const StatusCall&) { return 0; }
@@ -80,6 +81,7 @@ void write_body(FieldWriter& out, const FeedCall& call) {
     out.u64(call.filter.lock->low);
     out.u64(call.filter.lock->high);
   }
+  if (call.entry) out.u64(call.entry->value);
 }
 void write_body(FieldWriter& out, const HighWaterCall& call) { out.u32(call.group.value); }
 void write_body(FieldWriter&, const StatusCall&) {}
@@ -165,6 +167,7 @@ FeedCall read_feed_call(FieldReader& in, std::uint8_t flags) {
     call.filter.lock.emplace().low = in.u64();
     call.filter.lock->high = in.u64();
   }
+  if ((flags & 4) != 0) call.entry = Index(in.u64());
   return call;
 }
 
@@ -249,7 +252,7 @@ PauseCommitsCall read_pause_call(FieldReader& in) {
 }
 
 ClientCall read_call(FieldReader& in) {
-  constexpr std::uint8_t kFlags[] = {0, 1, 3, 1, 0, 1, 0, 0, 3, 0, 0, 0, 3, 0, 0, 1, 0};
+  constexpr std::uint8_t kFlags[] = {0, 1, 7, 1, 0, 1, 0, 0, 3, 0, 0, 0, 3, 0, 0, 1, 0};
   static_assert(std::size(kFlags) == std::variant_size_v<ClientCall> + 1);
   const std::uint8_t kind = in.u8();
   if (kind == 0 || kind > std::variant_size_v<ClientCall>) in.refuse("unknown call");
@@ -286,6 +289,7 @@ void add_body(io::Hasher& hasher, const FeedCall& call) {
   if (call.from_time != 0) hasher.add(call.from_time);
   if (call.filter.header_mask != 0) hasher.add(call.filter.header_mask).add(call.filter.header_value);
   if (call.filter.lock) hasher.add(call.filter.lock->low).add(call.filter.lock->high);
+  if (call.entry) hasher.add(call.entry->value);
 }
 void add_body(io::Hasher& hasher, const HighWaterCall& call) { hasher.add(call.group.value); }
 void add_body(io::Hasher&, const StatusCall&) {}

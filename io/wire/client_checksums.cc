@@ -64,9 +64,9 @@ std::uint64_t checksum_of(const QueryResult& result) {
 std::uint64_t checksum_of(const FeedResult& result) {
   std::uint64_t sum = result.high_water.value;
   for (const Bytes& entry : result.entries) sum = io::digest64(entry.span(), sum);
-  if (!result.next) return sum;
+  if (!result.next && result.next_entry == Index()) return sum;
   FieldWriter next;
-  next.u64(result.next->value);
+  next.u64(result.next ? result.next->value : result.next_entry.value);
   sum = io::digest64(next.fields(), sum);
   for (const CommittedRecord& match : result.matches) sum = checksum_of(match, sum);
   return sum;

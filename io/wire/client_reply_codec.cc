@@ -7,7 +7,8 @@
 //   3 feed        u64 high water, u32 count, then entries: u32 size, u64 XXH3-64; payloads are blobs
 //                 flags 1 of a filter: u64 high water, u64 next, u32 count, then transactions: u64 id, u64 time,
 //                 u64 session high, u64 session low, u64 sequence, u32 size, u64 XXH3-64; records are blobs
-//   4 high water  u64 high water
+//                 flags 2 by entry: behind high water u64 next entry, not zero
+//   4 high water  u64 high water; flags 1: u64 applied; 2: u64 base index; neither is zero
 //   5 status      flags 1 ready; u64 node, u64 cluster, u64 incarnation, text version, text disk,
 //                 u64 journal bytes, u64 journal files, u64 syncs, u64 durable, u32 count, then groups:
 //                 u32 group, u8 role, u64 term, u64 leader, u64 first, u64 last, u64 commit, u64 applied,
@@ -20,6 +21,7 @@
 //                 flags 16 needs: behind that, for each group text kept_for
 //                 flags 32 lost: behind that, for each group u64 index
 //                 flags 64 health: behind that u8 disk, u64 median wait in ns, u64 p99.9, text last stop, u32 its time in s
+//                 flags 128 bases: behind that, for each group u64 index
 //   6 resolve     flags 1 committed, then its run, of one sequence; 2 undecided; else burned, then nothing
 //   7 transaction flags 1 found; u64 high water; found: a transaction as in feed
 //   8 partitions  u32 total
@@ -72,17 +74,27 @@ bool says_more(const RetentionResult& result) {
 bool has_loss(const StatusResult& result) {
   return std::ranges::any_of(result.groups, [](const GroupStatus& group) { return group.lost != Index(); });
 }
+bool has_bases(const StatusResult& result) {
+  return std::ranges::any_of(result.groups,
+                             [](const GroupStatus& group) { return group.base_index != Index(); });
+}
 std::uint8_t flags_of(const StatusResult& result) {
   return static_cast<std::uint8_t>((result.ready ? 1 : 0) | (has_history(result) ? 2 : 0) |
                                    (result.forced_at_s != 0 ? 4 : 0) | (result.findings.empty() ? 0 : 8) |
                                    (has_needs(result) ? 16 : 0) | (has_loss(result) ? 32 : 0) |
-                                   (result.health != NodeHealth() ? 64 : 0));
+                                   (result.health != NodeHealth() ? 64 : 0) | (has_bases(result) ? 128 : 0));
 }
 std::uint8_t flags_of(const RetentionResult& result) { return says_more(result) ? 1 : 0; }
 std::uint8_t flags_of(const ResolveResult& result) {
   return static_cast<std::uint8_t>((result.committed ? 1 : 0) | (result.undecided ? 2 : 0));
 }
-std::uint8_t flags_of(const FeedResult& result) { return result.next ? 1 : 0; }
+std::uint8_t flags_of(const FeedResult& result) {
+  return static_cast<std::uint8_t>((result.next ? 1 : 0) | (result.next_entry != Index() ? 2 : 0));
+}
+std::uint8_t flags_of(const HighWaterResult& result) {
+  return static_cast<std::uint8_t>((result.applied != Index() ? 1 : 0) |
+                                   (result.base_index != Index() ? 2 : 0));
+}
 std::uint8_t flags_of(const TransactionResult& result) { return result.transaction ? 1 : 0; }
 template <class Result>
 std::uint8_t flags_of(const Result&) {
@@ -125,6 +137,7 @@ void write_match(FieldWriter& out, const CommittedRecord& match) {
 }
 void write_body(FieldWriter& out, const FeedResult& result) {
   out.u64(result.high_water.value);
+  if (result.next_entry != Index()) out.u64(result.next_entry.value);
   if (result.next) {
     out.u64(result.next->value);
     out.u32(static_cast<std::uint32_t>(result.matches.size()));
@@ -133,7 +146,11 @@ void write_body(FieldWriter& out, const FeedResult& result) {
   }
   write_entries(out, result.entries);
 }
-void write_body(FieldWriter& out, const HighWaterResult& result) { out.u64(result.high_water.value); }
+void write_body(FieldWriter& out, const HighWaterResult& result) {
+  out.u64(result.high_water.value);
+  if (result.applied != Index()) out.u64(result.applied.value);
+  if (result.base_index != Index()) out.u64(result.base_index.value);
+}
 void write_body(FieldWriter& out, const ResolveResult& result) {
   if (result.committed) write_run(out, *result.committed);
 }
@@ -213,6 +230,9 @@ void write_body(FieldWriter& out, const StatusResult& result) {
     for (const GroupStatus& group : result.groups) out.u64(group.lost.value);
   }
   if (result.health != NodeHealth()) write_health(out, result.health);
+  if (has_bases(result)) {
+    for (const GroupStatus& group : result.groups) out.u64(group.base_index.value);
+  }
 }
 
 void write_body(FieldWriter& out, const PartitionsResult& result) { out.u32(result.total); }
@@ -328,10 +348,24 @@ TransactionResult read_transaction_result(FieldReader& in, std::uint8_t flags) {
   return result;
 }
 
+Index read_index(FieldReader& in) {
+  const Index index(in.u64());
+  if (index == Index()) in.refuse("reply names an entry that is none");
+  return index;
+}
+
+HighWaterResult read_high_water(FieldReader& in, std::uint8_t flags) {
+  HighWaterResult result{TxnId(in.u64())};
+  if ((flags & 1) != 0) result.applied = read_index(in);
+  if ((flags & 2) != 0) result.base_index = read_index(in);
+  return result;
+}
+
 FeedResult read_feed_result(FieldReader& in, std::uint8_t flags) {
   FeedResult result;
   result.high_water = TxnId(in.u64());
-  if (flags != 0) {
+  if ((flags & 2) != 0) result.next_entry = read_index(in);
+  if ((flags & 1) != 0) {
     result.next = TxnId(in.u64());
     const std::uint32_t matches = in.count(kFeedMatchesMax, kMatchBytes);
     result.matches.reserve(matches);
@@ -438,6 +472,10 @@ StatusResult read_status(FieldReader& in, std::uint8_t flags) {
     if (!has_loss(result)) in.refuse("status has losses that are none");
   }
   if ((flags & 64) != 0) result.health = read_health(in);
+  if ((flags & 128) != 0) {
+    for (GroupStatus& group : result.groups) group.base_index = Index(in.u64());
+    if (!has_bases(result)) in.refuse("status has bases that are none");
+  }
   return result;
 }
 
@@ -521,7 +559,7 @@ QueryResult read_query_result(FieldReader& in) {
 }
 
 ClientReply read_reply(FieldReader& in) {
-  constexpr std::uint8_t kFlags[] = {0, 0, 0, 1, 0, 127, 3, 1, 0, 0, 0, 0, 1, 0, 0};
+  constexpr std::uint8_t kFlags[] = {0, 0, 0, 3, 3, 255, 3, 1, 0, 0, 0, 0, 1, 0, 0};
   static_assert(std::size(kFlags) == std::variant_size_v<ClientReply> + 1);
   const std::uint8_t kind = in.u8();
   if (kind == 0 || kind > std::variant_size_v<ClientReply>) in.refuse("unknown reply");
@@ -532,7 +570,7 @@ ClientReply read_reply(FieldReader& in) {
     case 1: return read_error(in);
     case 2: return read_append_result(in);
     case 3: return read_feed_result(in, flags);
-    case 4: return HighWaterResult{TxnId(in.u64())};
+    case 4: return read_high_water(in, flags);
     case 5: return read_status(in, flags);
     case 6: return read_resolve_result(in, flags);
     case 7: return read_transaction_result(in, flags);
@@ -569,6 +607,7 @@ void add_match(io::Hasher& hasher, const CommittedRecord& match) {
 void add_body(io::Hasher& hasher, const FeedResult& result) {
   hasher.add(result.high_water.value);
   for (const Bytes& entry : result.entries) hasher.add(entry.span());
+  if (result.next_entry != Index()) hasher.add(result.next_entry.value);
   if (!result.next) return;
   hasher.add(result.next->value);
   for (const CommittedRecord& match : result.matches) add_match(hasher, match);
@@ -577,7 +616,11 @@ void add_body(io::Hasher& hasher, const TransactionResult& result) {
   hasher.add(result.high_water.value);
   if (result.transaction) add_match(hasher, *result.transaction);
 }
-void add_body(io::Hasher& hasher, const HighWaterResult& result) { hasher.add(result.high_water.value); }
+void add_body(io::Hasher& hasher, const HighWaterResult& result) {
+  hasher.add(result.high_water.value);
+  if (result.applied != Index()) hasher.add(result.applied.value);
+  if (result.base_index != Index()) hasher.add(result.base_index.value);
+}
 void add_body(io::Hasher& hasher, const ResolveResult& result) {
   if (result.committed) add_run(hasher, *result.committed);
 }
@@ -585,6 +628,7 @@ void add_body(io::Hasher& hasher, const GroupStatus& group) {
   hasher.add((std::uint64_t{group.group.value} << 8) | static_cast<std::uint64_t>(group.role));
   hasher.add(group.term.value).add(group.leader.value).add(group.first.value).add(group.last.value);
   hasher.add(group.commit.value).add(group.applied.value).add(group.high_water.value).add(group.sessions);
+  if (group.base_index != Index()) hasher.add(group.base_index.value);
   hasher.add(group.peers.size());
   for (const PeerStatus& peer : group.peers) {
     hasher.add(peer.node.value).add(peer.match.value).add(peer.connected ? 1 : 0);

@@ -117,6 +117,8 @@ Verdict check_call(const AppendCall& call) {
 Verdict check_call(const FeedCall& call) {
   if (call.bytes_max > kFeedCallBytesMax) return refuse("feed asks for more than allowed");
   if (call.wait.ns < 0) return refuse("feed has a negative wait");
+  if (call.entry && (call.from_time != 0 || !call.filter.empty()))
+    return refuse("feed by entry has a time or a filter");
   if ((call.filter.header_value & ~call.filter.header_mask) != 0) {
     return refuse("filter's header value has bits outside of its mask");
   }
@@ -205,7 +207,8 @@ Verdict check_reply(const ResolveResult& result) {
 }
 
 Verdict check_matches(const FeedResult& result) {
-  if (!result.entries.empty()) return refuse("feed result has both entries and matches");
+  if (!result.entries.empty() || result.next_entry != Index())
+    return refuse("feed result has both entries and matches");
   if (result.matches.size() > kFeedMatchesMax) return refuse("feed result has too many matches");
   std::uint64_t bytes = 0;
   std::optional<TxnId> last;

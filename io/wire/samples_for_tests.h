@@ -194,6 +194,7 @@ inline ClientCall sample_call(std::uint64_t seed, std::uint64_t which) {
         call.filter.lock.emplace().low = draw.u64();
         call.filter.lock->high = draw.u64();
       }
+      if (call.filter.empty() && draw.flag()) call.entry = Index(std::exchange(call.from_time, 0) % 3);
       return call;
     }
     case 2: return HighWaterCall{group, draw.flag()};
@@ -271,6 +272,7 @@ inline FeedResult sample_feed(Draw& draw) {
   FeedResult result;
   result.high_water = TxnId(draw.u64());
   for (std::uint64_t left = draw.below(5); left > 0; --left) result.entries.push_back(draw.bytes(500));
+  result.next_entry = Index(draw.below(3));
   return result;
 }
 
@@ -345,6 +347,8 @@ inline StatusResult sample_status(Draw& draw) {
   if (!result.groups.empty() && draw.below(4) == 0)
     result.groups.back().lost = Index(1 + draw.below(1u << 20));
   if (draw.flag()) result.health = sample_health(draw);
+  if (!result.groups.empty() && draw.below(4) == 0)
+    result.groups.back().base_index = Index(1 + draw.below(1u << 20));
   return result;
 }
 
@@ -436,7 +440,10 @@ inline ClientReply sample_reply(std::uint64_t seed, std::uint64_t which) {
       if (draw.below(2) == 0) return sample_matches(draw);
       return sample_feed(draw);
     }
-    case 3: return HighWaterResult{TxnId(draw.u64())};
+    case 3: {
+      const std::uint64_t mark = draw.u64();
+      return HighWaterResult{TxnId(mark), Index(mark % 3), Index(mark % 5)};
+    }
     case 4: {
       StatusResult result = sample_status(draw);
       if (seed % 2 == 1) return result;  // of a node whose disk is whole

@@ -46,8 +46,7 @@ std::expected<EntryView, std::string_view> parse_foreign_entry(std::span<const s
   if (header.time == 0 || header.time > kFarthest || header.first_id.value > kFarthest)
     return std::unexpected("entry with an impossible id or time");
   const auto base = base_in(header);
-  if (base && (base->next == TxnId() || base->time < base->next.value))
-    return std::unexpected("entry without sections that is no base");
+  if (base && !base->is_possible()) return std::unexpected("entry without sections that is no base");
   for (const SectionView& section : entry->sections) {
     if (section.header.first.value > kSequenceInLogMax)
       return std::unexpected("section with an impossible sequence");

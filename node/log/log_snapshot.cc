@@ -14,9 +14,15 @@ using io::store;
 
 constexpr std::size_t kHeaderBytes = 88;
 constexpr std::size_t kBaseBytes = 16;
+constexpr std::size_t kBaseWithIndexBytes = 24;
 constexpr std::size_t kSessionBytes = 48;
 constexpr std::size_t kRunBytes = 32;
 constexpr std::size_t kKeyBytes = 24;
+
+std::size_t bytes_of(const Base& base) {
+  if (base == Base()) return 0;
+  return base.index == Index() ? kBaseBytes : kBaseWithIndexBytes;
+}
 
 // Room for one more item; zeros.
 std::byte* add(std::vector<std::byte>& out, std::size_t bytes) {
@@ -31,11 +37,12 @@ std::byte* add(std::vector<std::byte>& out, std::size_t bytes) {
 LogState::Snapshot LogState::snapshot() const { return items_of(LogSaver(*this)); }
 std::uint64_t LogState::snapshot_bytes_max() const { return LogSaver(*this).bytes(); }
 std::size_t LogState::wants() { return restored_ ? 0 : loader().wants(); }
-void LogState::expect_base() { loader().expect_base(); }
+void LogState::expect_base(bool with_index) { loader().expect_base(with_index); }
 
 std::expected<void, std::string> LogState::restore(const Bytes& item) {
   const bool is_header = !loader_ && !restored_;
-  if (is_header && item.size() == kHeaderBytes + kBaseBytes) expect_base();
+  if (is_header && item.size() == kHeaderBytes + kBaseBytes) expect_base(false);
+  if (is_header && item.size() == kHeaderBytes + kBaseWithIndexBytes) expect_base(true);
   return BuiltInMachine::restore(item);
 }
 
@@ -58,7 +65,7 @@ LogSaver::LogSaver(const LogState& state)
     : state_(state), use_(state.sessions_.uses_.begin()), key_(state.locks_.oldest_) {}
 
 std::uint64_t LogSaver::bytes() const {
-  return kHeaderBytes + (has_base() ? kBaseBytes : 0) + state_.sessions_.size() * kSessionBytes +
+  return kHeaderBytes + bytes_of(state_.base_) + state_.sessions_.size() * kSessionBytes +
          state_.sessions_.runs() * kRunBytes + std::uint64_t{state_.locks_.size()} * kKeyBytes;
 }
 
@@ -98,10 +105,11 @@ void LogSaver::write_header(std::vector<std::byte>& out) {
   store(at + 80, static_cast<std::uint32_t>(sessions.runs()));
   store(at + 84, locks.size());
   begun_ = true;
-  if (!has_base()) return;
-  at = add(out, kBaseBytes);
+  if (state_.base_ == Base()) return;
+  at = add(out, bytes_of(state_.base_));
   store(at, state_.base_.next.value);
   store(at + 8, state_.base_.time);
+  if (state_.base_.index != Index()) store(at + 16, state_.base_.index.value);
 }
 
 void LogSaver::write_session(std::vector<std::byte>& out) {
@@ -140,8 +148,10 @@ void LogSaver::write_key(std::vector<std::byte>& out) {
 
 // ---- reading
 
+void LogLoader::expect_base(bool with_index) { base_bytes_ = with_index ? kBaseWithIndexBytes : kBaseBytes; }
+
 std::size_t LogLoader::wants() const {
-  if (!begun_) return kHeaderBytes + (with_base_ ? kBaseBytes : 0);
+  if (!begun_) return kHeaderBytes + base_bytes_;
   if (runs_of_session_ > 0) return kRunBytes;
   if (sessions_ > 0) return kSessionBytes;
   return keys_ > 0 ? kKeyBytes : 0;
@@ -181,7 +191,7 @@ std::string_view LogLoader::take_header(const std::byte* at) {
   begun_ = true;
   // Each transaction has a time of its own.
   if (state_.last_time_ < state_.next_id_.value) return "state with more transactions than time";
-  if (with_base_) {
+  if (base_bytes_ > 0) {
     if (const std::string_view wrong = take_base(at + kHeaderBytes); !wrong.empty()) return wrong;
   }
   if (state_.sessions_.floor_ > state_.session_index() || state_.locks_.floor_ > state_.next_id_) {
@@ -200,14 +210,15 @@ std::string_view LogLoader::take_header(const std::byte* at) {
 }
 
 std::string_view LogLoader::take_base(const std::byte* at) {
-  const Base base{TxnId(load<std::uint64_t>(at)), load<std::uint64_t>(at + 8)};
-  const bool sound = base.next > TxnId() && base.time >= base.next.value && base.next <= state_.next_id_ &&
+  Base base{TxnId(load<std::uint64_t>(at)), load<std::uint64_t>(at + 8)};
+  if (base_bytes_ == kBaseWithIndexBytes) base.index = Index(load<std::uint64_t>(at + 16));
+  const bool sound = base.is_possible() && bytes_of(base) == base_bytes_ && base.next <= state_.next_id_ &&
                      base.time <= state_.last_time_;
   if (!sound) return "state with an impossible base";
   state_.base_ = base;
   const bool forgot =
       state_.locks_.floor_ >= base.next && state_.sessions_.floor_ > state_.session_index(Index());
-  return forgot ? "" : "state that knows what was before its base";
+  return forgot || base.next == TxnId() ? "" : "state that knows what was before its base";
 }
 
 std::string_view LogLoader::take_session(const std::byte* at) {

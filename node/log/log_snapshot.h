@@ -7,6 +7,7 @@
 //            64  u32 sessions max  68  u32 runs max    72  u32 lock keys max
 //            76  u32 sessions      80  u32 runs        84  u32 keys
 //            88  u64 first id      96  u64 time of its base; not there if the log has none: whoever keeps the bytes knows
+//           104  u64 index of its base; likewise
 //   sessions, the one that was used longest ago first, each
 //             0  u64 high          8  u64 low          16  u64 time of its last use
 //            24  u64 index of that 32  u64 floor       40  u32 runs = n        44  u32 zero
@@ -38,11 +39,10 @@ class LogSaver {
   // Of all items together. O(1).
   std::uint64_t bytes() const;
   bool done() const;
-  // Appends the next item, 104 bytes at most. O(1). Requires !done().
+  // Appends the next item, 112 bytes at most. O(1). Requires !done().
   void write(std::vector<std::byte>& out);
 
  private:
-  bool has_base() const { return state_.base() != Base(); }
   void write_header(std::vector<std::byte>& out);
   void write_run(std::vector<std::byte>& out);
   void write_session(std::vector<std::byte>& out);
@@ -61,7 +61,7 @@ class LogLoader {
   explicit LogLoader(const LogOptions& options) : options_(options), state_(options) {}
 
   // The log has a base. Before the first item.
-  void expect_base() { with_base_ = true; }
+  void expect_base(bool with_index);
   // Bytes of the next item; 0: the state is whole.
   std::size_t wants() const;
   // Takes exactly that. What is wrong with it; empty for nothing, else the loader is of no more use. O(log sessions).
@@ -78,7 +78,7 @@ class LogLoader {
 
   LogOptions options_;
   LogState state_;
-  bool with_base_ = false;
+  std::size_t base_bytes_ = 0;
   bool begun_ = false;
   // Still to come.
   std::uint32_t sessions_ = 0;

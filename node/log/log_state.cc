@@ -53,10 +53,11 @@ std::expected<void, std::string_view> LogState::apply(const EntryIdentity& ident
 }
 
 void LogState::begin_at(const Base& base) {
-  REEL_ASSERT(next_id_ == TxnId() && last_time_ == 0 && base.next > TxnId() && base.time >= base.next.value);
+  REEL_ASSERT(next_id_ == TxnId() && last_time_ == 0 && base.is_possible());
   base_ = base;
   next_id_ = base.next;
   last_time_ = forgotten_time_ = base.time;
+  if (base.next == TxnId()) return;
   locks_.begin_at(base.next);
   sessions_.begin_at(session_index());
 }

@@ -8,11 +8,13 @@
 // A state can be written out and read back (log_snapshot.h), and then goes on as the original would. Only where the
 // transactions lie is not in it: that is known of what was applied since, and as far back as the log itself goes.
 //
-// A log may begin with a base (record.h) in place of transactions that nobody has any more. What they did is not known:
+// A log that was restored begins with a base (record.h). Clients know by which index they drew a session, and those of the log that
+// was copied say nothing here: it had more entries. So sessions count from base_index(), which is beyond them all, and one of that log
+// is never taken for new once it was dropped.
+//
+// A base may also stand for transactions that nobody has any more. What they did is not known:
 // - whoever is based on something before the last of them is stale, since their locks are forgotten;
-// - a session that they may have used is expired, whatever follows of it, since it may have more outcomes than are told. Clients
-//   know by which index they drew a session, and those of the log that this one comes from say nothing here. So behind a base
-//   sessions are drawn at session_index(), which is beyond any index that the restored log has said.
+// - a session that they may have used is expired, whatever follows of it, since it may have more outcomes than are told.
 #pragma once
 
 #include <deque>
@@ -53,7 +55,7 @@ class LogState final : public node::BuiltInMachine {
   std::expected<void, std::string> restore(const Bytes& item) override;
   std::size_t wants() override;
   // What is to be restored has a base: for whoever cuts it by wants(), before the first item.
-  void expect_base();
+  void expect_base(bool with_index);
 
   Index applied() const { return applied_; }
   // What a client that draws a session now is to say of it (AppendCall::opened): applied(), unless the log has a base.
@@ -65,8 +67,9 @@ class LogState final : public node::BuiltInMachine {
   const SessionTable& sessions() const { return sessions_; }
   const LockTable& locks() const { return locks_; }
 
-  // {}: the log has its first transaction, or had it until that was dropped.
+  // {}: the log was not restored.
   const Base& base() const { return base_; }
+  Index base_index() const { return base_.index == Index() ? Index(base_.time / 1000) : base_.index; }
   // The first transaction that entry_of() can place; next_id() if there is none.
   TxnId first_id() const { return steps_.empty() ? next_id_ : steps_.front().first; }
   // The applied entry that holds transaction `id`. Requires first_id() <= id < next_id(). O(log entries).
@@ -85,8 +88,7 @@ class LogState final : public node::BuiltInMachine {
   LogLoader& loader();
   void begin_at(const Base& base);
   [[nodiscard]] bool change_keys(const SectionView& section, TxnId first);
-  // Microseconds since 1970 are more than any log has entries, and few enough for every program that reads JSON.
-  Index session_index(Index applied) const { return applied + base_.time / 1000; }
+  Index session_index(Index applied) const { return applied + base_index().value; }
 
   struct Step {
     Index index;

@@ -135,22 +135,27 @@ std::size_t prefix_bytes(std::span<const std::byte> block, std::uint32_t count) 
 }
 
 void write_entry_header(std::span<std::byte, kEntryHeaderBytes> out, const EntryHeader& header) {
-  store<std::uint16_t>(out.data(), kEntryVersion);
+  store<std::uint16_t>(out.data(), header.base_index == Index() ? kEntryVersion : kBaseVersion);
   store<std::uint16_t>(out.data() + 2, header.sections);
   store<std::uint32_t>(out.data() + 4, header.transactions);
   store<std::uint64_t>(out.data() + 8, header.first_id.value);
   store<std::uint64_t>(out.data() + 16, header.time);
-  store<std::uint64_t>(out.data() + 24, 0);
+  store<std::uint64_t>(out.data() + 24, header.base_index.value);
+}
+
+bool Base::is_possible() const {
+  constexpr Index kIndexMax(std::uint64_t{1} << 53);  // that every program reads from JSON
+  return (next > TxnId() || index > Index()) && time > 0 && time >= next.value && index <= kIndexMax;
 }
 
 std::optional<Base> base_in(const EntryHeader& header) {
   if (header.sections > 0) return std::nullopt;
-  return Base{header.first_id, header.time};
+  return Base{header.first_id, header.time, header.base_index};
 }
 
 std::vector<std::byte> encode_base(const Base& base) {
   std::vector<std::byte> payload(kEntryHeaderBytes);
-  write_entry_header(std::span(payload).first<kEntryHeaderBytes>(), {0, 0, base.next, base.time});
+  write_entry_header(std::span(payload).first<kEntryHeaderBytes>(), {0, 0, base.next, base.time, base.index});
   return payload;
 }
 
@@ -168,9 +173,14 @@ void write_section_header(std::span<std::byte, kSectionHeaderBytes> out, const S
 std::expected<EntryView, std::string_view> parse_entry(std::span<const std::byte> payload) {
   if (payload.size() < kEntryHeaderBytes) return std::unexpected("entry shorter than its header");
   const std::byte* at = payload.data();
-  if (load<std::uint16_t>(at) != kEntryVersion) return std::unexpected("entry of an unknown version");
+  const auto version = load<std::uint16_t>(at);
   EntryView view;
   view.header.sections = load<std::uint16_t>(at + 2);
+  if (version == kBaseVersion && view.header.sections == 0) {
+    view.header.base_index = Index(load<std::uint64_t>(at + 24));
+  } else if (version != kEntryVersion) {
+    return std::unexpected("entry of an unknown version");
+  }
   view.header.transactions = load<std::uint32_t>(at + 4);
   view.header.first_id = TxnId(load<std::uint64_t>(at + 8));
   view.header.time = load<std::uint64_t>(at + 16);

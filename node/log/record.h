@@ -21,7 +21,8 @@
 // sequence the section's first sequence plus its position. An append call's block is { record }* alone. A burn says that
 // its sequences will never commit: it has no records and takes no ids.
 //
-// An entry without sections is a base: the log goes on at `first id`, and nobody has what was before (LogState::base).
+// An entry without sections is a base: the log goes on at `first id`, and nobody has what was before (LogState::base). One that
+// says from which index sessions count has version 2, and that index at 24.
 //
 // Parsers take untrusted bytes: they check every bound and never read past the end.
 #pragma once
@@ -38,6 +39,7 @@
 namespace reel::log {
 
 inline constexpr std::uint16_t kEntryVersion = 1;
+inline constexpr std::uint16_t kBaseVersion = 2;
 inline constexpr std::size_t kEntryHeaderBytes = 32;
 inline constexpr std::size_t kSectionHeaderBytes = 40;
 inline constexpr std::size_t kRecordHeaderBytes = 48;
@@ -108,6 +110,7 @@ struct EntryHeader {
   std::uint32_t transactions = 0;
   TxnId first_id;
   std::uint64_t time = 0;
+  Index base_index{};  // Base::index
 };
 enum class SectionKind : std::uint16_t { transactions = 0, burn = 1 };
 struct SectionHeader {
@@ -123,11 +126,14 @@ struct SectionHeader {
 void write_entry_header(std::span<std::byte, kEntryHeaderBytes> out, const EntryHeader& header);
 void write_section_header(std::span<std::byte, kSectionHeaderBytes> out, const SectionHeader& header);
 
-// Where a log begins that came back from a backup without its first transactions.
+// Where a log begins that came back from a backup.
 struct Base {
   TxnId next;  // the first one that is there; 0: the log begins with its beginning
   std::uint64_t time =
       0;  // none of those before is later; each had a time of its own, so it is no less than `next`
+  // Beyond any AppendCall::opened of the log that was copied; 0: `time` in microseconds, and then `next` is not 0.
+  Index index{};
+  [[nodiscard]] bool is_possible() const;
   bool operator==(const Base&) const = default;
 };
 // nullopt: it is any other entry.
