@@ -6,6 +6,12 @@ find_package(nlohmann_json REQUIRED)
 # What a node's disk holds before its first start.
 add_library(reel_provision STATIC disk/provision.cc)
 target_link_libraries(reel_provision PUBLIC reel_journal)
+# What backup and restore do with a cluster, real or simulated.
+add_library(reel_blocking_calls STATIC process/blocking_calls.cc)
+target_link_libraries(reel_blocking_calls PUBLIC reel_client reel_refusal reel_wire)
+add_library(reel_backup_calls STATIC backup/marks.cc backup/new_entries.cc backup/one_moment.cc backup/partition_restore.cc
+                                     backup/questions.cc)
+target_link_libraries(reel_backup_calls PUBLIC reel_blocking_calls)
 # One run, whatever is done to it, and what is told of it: everything that needs no real world.
 add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulation/workloads/bank_operation.cc
             simulation/byte_streams.cc process/child_process.cc simulation/workloads/client_history.cc simulation/cuts.cc
@@ -22,7 +28,7 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/stopping.cc replay/time_travel.cc replay/trace_difference.cc replay/trial.cc
             replay/other_worlds.cc replay/culprit.cc simulation/traffic.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
-                      PRIVATE reel_refusal reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
+                      PRIVATE reel_backup_calls reel_refusal reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.
 set(source_digest ${CMAKE_CURRENT_BINARY_DIR}/source_digest.cc)
 add_custom_target(reel_source_digest BYPRODUCTS ${source_digest} COMMENT "Taking the digest of the sources" VERBATIM
@@ -81,7 +87,7 @@ if(REEL_REAL)
                                        PRIVATE fmt::fmt)
   add_library(reel_real_programs STATIC real/cluster_directory.cc real/insistent_call.cc real/metrics.cc disk/rehearsal.cc
               command/session_text.cc)
-  target_link_libraries(reel_real_programs PUBLIC reel_real_node reel_simulation_commands)
+  target_link_libraries(reel_real_programs PUBLIC reel_blocking_calls reel_real_node reel_simulation_commands)
   # The client library as programs use it: its public headers are below client/reel.
   add_library(reel_facade STATIC client/async_client.cc client/client.cc)
   target_include_directories(reel_facade PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/client>
@@ -116,10 +122,8 @@ if(REEL_REAL)
                                                  $<INSTALL_INTERFACE:include/reel-node>)
   target_link_libraries(reel_serving PUBLIC reel_sealed_files PRIVATE fmt::fmt)
   include(client/install.cmake)
-  add_library(reel_backup STATIC backup/directory.cc backup/marks.cc backup/one_moment.cc backup/partition_copy.cc
-                                  backup/partition_restore.cc backup/questions.cc backup/reader.cc backup/restore_stream.cc
-                                  backup/writer.cc)
-  target_link_libraries(reel_backup PUBLIC reel_sealed_files reel_real_programs PRIVATE nlohmann_json::nlohmann_json)
+  add_library(reel_backup STATIC backup/directory.cc backup/partition_copy.cc backup/reader.cc backup/writer.cc)
+  target_link_libraries(reel_backup PUBLIC reel_backup_calls reel_sealed_files reel_real_programs PRIVATE nlohmann_json::nlohmann_json)
   add_library(reel_submission_line STATIC command/submission_line.cc)
   target_link_libraries(reel_submission_line PUBLIC reel_log reel_refusal PRIVATE nlohmann_json::nlohmann_json)
   reel_test(harness_real_test backup/late_beginning_test.cc bench/histogram_test.cc client/client_test.cc

@@ -41,9 +41,10 @@ ordered_json json_of(const BackupManifest& manifest) {
     readers.push_back(
         {{"group", reader.group}, {"partition", reader.partition}, {"next_transaction", reader.next.value}});
   }
-  return {{"format", kFormat},  {"cluster", manifest.cluster},        {"partitions", manifest.partitions},
-          {"copied", copied},   {"one_moment", manifest.one_moment},  {"suspect", manifest.suspect},
-          {"readers", readers}, {"forced_at_s", manifest.forced_at_s}};
+  return {
+      {"format", kFormat},  {"cluster", manifest.cluster},         {"partitions", manifest.partitions},
+      {"copied", copied},   {"one_moment", manifest.one_moment},   {"suspect", manifest.suspect},
+      {"readers", readers}, {"forced_at_s", manifest.forced_at_s}, {"opened_max", manifest.opened_max.value}};
 }
 
 // Of anything that claims to be one.
@@ -54,6 +55,7 @@ std::optional<BackupManifest> manifest_from(const ordered_json& json) {
     manifest.partitions = json.at("partitions").get<std::uint32_t>();
     manifest.forced_at_s = json.at("forced_at_s").get<std::uint32_t>();
     manifest.one_moment = json.value("one_moment", false);
+    manifest.opened_max = Index(json.value("opened_max", std::uint64_t{0}));
     manifest.suspect = json.value("suspect", false);
     const auto known = [&](std::uint32_t partition) { return partition < manifest.partitions; };
     bool sound = manifest.cluster != 0 && manifest.partitions > 0 && manifest.partitions <= kGroupsMax;

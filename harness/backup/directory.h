@@ -48,6 +48,7 @@ struct BackupManifest {
   std::map<std::uint32_t, CopiedRange> copied;  // of each partition that is here
   bool one_moment = false;                      // all of them end where they were at one moment
   std::vector<ReaderMark> readers;
+  Index opened_max;               // AppendCall::opened, of any session with a transaction in the cut
   std::uint32_t forced_at_s = 0;  // the latest time at which no majority vouched for it; 0: never
   bool suspect = false;           // a run has met damage, and none has found all content whole since
   bool operator==(const BackupManifest&) const = default;

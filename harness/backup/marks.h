@@ -12,8 +12,7 @@
 #include <set>
 
 #include "harness/backup/one_moment.h"
-#include "harness/real/real_client.h"
-#include "node/client/question.h"
+#include "harness/process/blocking_calls.h"
 
 namespace reel::harness {
 
@@ -25,17 +24,12 @@ struct Cut {
   bool one_moment = false;
 };
 
-class MarkReader final : public io::Host {
+class MarkReader {
  public:
-  MarkReader(real::Loop& loop, RealClient& client) : loop_(loop), client_(client) {}
+  explicit MarkReader(BlockingCalls& calls) : calls_(calls) {}
 
   // Looks for one moment for some seconds. Refuses (CommandError) when a partition gives no answer for a minute.
   [[nodiscard]] Cut read(const std::set<GroupId>& groups);
-
-  void on_start() override {}
-  void on_wake() override;
-  void on_reply(io::CallId call, io::Parcel body) override;
-  void on_call_failed(io::CallId call) override;
 
  private:
   using Answers = std::map<GroupId, client::Answer>;
@@ -47,17 +41,10 @@ class MarkReader final : public io::Host {
   Marks round(const std::set<GroupId>& groups);
   // Of each partition's leader. An error is the last one within `patience`.
   Answers ask(const std::set<GroupId>& groups, const CallTo& call, io::Duration patience);
-  void pump(GroupId group);
-  void send(GroupId group);
-  io::Instant now() const { return client_.ports().clock.now().monotonic; }
+  io::Instant now() const { return calls_.now().monotonic; }
 
-  real::Loop& loop_;
-  RealClient& client_;
-  client::Calls calls_;
-  std::map<GroupId, client::Question> questions_;  // without an answer yet
-  std::map<io::CallId, GroupId> asked_;
-  std::map<GroupId, std::size_t> leaders_;  // who answered last, by place among everyone()
-  Answers answers_;
+  BlockingCalls& calls_;
+  std::map<GroupId, std::size_t> leaders_;  // who answered last, by place among the nodes
 };
 
 }  // namespace reel::harness

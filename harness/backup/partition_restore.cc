@@ -1,105 +1,111 @@
 #include "harness/backup/partition_restore.h"
 
-#include "harness/backup/restore_stream.h"
-#include "harness/process/progress.h"
+#include "harness/backup/entries.h"
 #include "harness/process/refusal.h"
-#include "node/log/record.h"
 
 namespace reel::harness {
 namespace {
 
-// Of one call; an entry that is larger goes alone.
-constexpr std::uint64_t kCallBytes = 512u << 10;
+constexpr std::size_t kCallsMax = 6;  // a node takes 8
+constexpr io::Duration kAnswerPatience = io::seconds(4);
 // What was on its way when a call failed may come into the log a little later; until then nothing fits.
-constexpr kj::Duration kPause = 50 * kj::MILLISECONDS;
+constexpr io::Duration kPause = io::milliseconds(50);
 constexpr std::uint32_t kTriesMax = 600;
 
 }  // namespace
 
+// Burns behind the last transaction that is here are sent again.
 TxnId PartitionRestore::compare() {
-  const TxnId here = cluster_.high_water(group_);
-  if (here > until_) refuse_other(here);
-  rest_.emplace(backup_, group_, here == TxnId() ? here : TxnId(here.value - 1));
-  kept_.reset();
-  ended_ = false;
-  if (here == TxnId()) return here;
-  std::vector<Bytes> entries;
-  while (entries.empty()) {
-    const ClientReply reply = cluster_.feed(group_, TxnId(here.value - 1));
-    const auto* error = std::get_if<CallError>(&reply);
-    if (error != nullptr && error->code == ErrorCode::truncated) {
-      if (begins_alike(here)) return here;
-      refuse_other(here);
-    }
-    const auto* feed = std::get_if<FeedResult>(&reply);
-    if (feed == nullptr) BackupQuestions::refuse_reply(reply, text_of(group_));
-    entries = feed->entries;
+  const TxnId here = cluster_.high_water(group_).high_water;
+  leader_ = cluster_.calls().nodes()[cluster_.calls().answering()];
+  if (here > source_.until) refuse_other(here);
+  read_.clear();
+  if (here == TxnId()) {
+    begin();
+    return here;
   }
-  while (true) {
-    const auto entry = rest_->next();
-    if (!entry) refuse(backup_.path + "/" + entry.error());
-    if (!*entry || time_of((*entry)->payload) > time_of(entries.back())) refuse_other(here);
-    if ((*entry)->payload == entries.back()) return here;
-  }
+  const TxnId last(here.value - 1);
+  rest_ = source_.open(last);
+  std::optional<Bytes> entry = rest_();
+  while (entry && end_of(header_of(*entry)) < here) entry = rest_();
+  if (!entry || end_of(header_of(*entry)) != here) refuse_other(here);
+  const auto feed = cluster_.feed(group_, last, Index());
+  // Behind a base the transaction before counts as dropped.
+  const bool alike = feed ? !feed->entries.empty() && feed->entries.front() == *entry
+                          : log::base_in(header_of(*entry)).has_value();
+  if (!alike) refuse_other(here);
+  return here;
 }
 
-// The cluster has a base and nothing behind it. If it is the backup's, that goes on behind its own.
-bool PartitionRestore::begins_alike(TxnId here) {
-  const auto base = base_of(backup_, group_);
-  if (!base || base->next != here) return false;
-  rest_.emplace(backup_, group_, TxnId());
-  return rest_->next().has_value();
+void PartitionRestore::begin() {
+  rest_ = source_.open(TxnId());
+  const auto given = has_more() ? log::base_in(header_of(read_.front())) : std::nullopt;
+  if (given) read_.pop_front();
+  log::Base base = given.value_or(log::Base{TxnId(), 1});
+  base.index = source_.opened_max;
+  read_.push_front(Bytes::copy_of(log::encode_base(base)));
 }
 
 void PartitionRestore::run() {
   TxnId before = compare();
-  NodeId leader = client_.everyone().front();
   for (std::uint32_t tries = 0;;) {
-    RestoreStream stream(loop_, client_, group_, [this] { return next_entries(); });
-    if (stream.run(leader)) break;
-    const auto& error = stream.error();
-    const bool hopeless =
-        error && (error->code == ErrorCode::unauthorized || error->code == ErrorCode::malformed ||
-                  error->code == ErrorCode::truncated);
-    if (hopeless) BackupQuestions::refuse_reply(*error, text_of(group_));
+    const auto sent = send_rest();
+    cluster_.calls().cancel_all();
+    if (sent) break;
+    const CallError& error = sent.error();
+    const bool hopeless = error.code == ErrorCode::unauthorized || error.code == ErrorCode::malformed ||
+                          error.code == ErrorCode::truncated;
+    if (hopeless) BackupQuestions::refuse_reply(error, text_of(group_));
     const TxnId here = compare();
     tries = here == before ? tries + 1 : 0;
-    if (tries > 0) loop_.io().provider->getTimer().afterDelay(kPause).wait(loop_.wait_scope());
+    if (tries > 0) cluster_.calls().sleep(kPause, text_of(group_));
     if (tries > kTriesMax) refuse(text_of(group_) + ": it does not get any further: see `reel status`");
     before = here;
-    const std::vector<NodeId> nodes = client_.everyone();
-    leader = stream.leader() != NodeId() ? stream.leader() : nodes[tries % nodes.size()];
   }
-  if (cluster_.high_water(group_) != until_) refuse_other(cluster_.high_water(group_));
+  if (const TxnId end = cluster_.high_water(group_).high_water; end != source_.until) refuse_other(end);
 }
 
-// Nothing: that was all. Requests that were burned behind the last transaction are a part of it.
-std::optional<Bytes> PartitionRestore::next_entry() {
-  auto entry = rest_->next();
-  if (!entry) refuse(backup_.path + "/" + entry.error());
-  if (!*entry) return std::nullopt;
-  const auto parsed = log::parse_entry((*entry)->payload.span());
-  if (parsed && parsed->header.transactions > 0 && parsed->header.first_id >= until_) return std::nullopt;
-  return std::move((*entry)->payload);
+// Once. An error says nothing of what became of it; silence is `unavailable`.
+std::expected<void, CallError> PartitionRestore::send_rest() {
+  BlockingCalls& calls = cluster_.calls();
+  const CallError silence = error_of(ErrorCode::unavailable, "");
+  std::size_t open = 0;
+  bool gap_would_show = true;  // behind the last call, by ids
+  while (true) {
+    for (; open < (gap_would_show ? kCallsMax : 1) && has_more(); ++open) {
+      std::vector<Bytes> entries = next_call();
+      gap_would_show = header_of(entries.back()).transactions > 0;
+      calls.out().make(leader_, RestoreCall{group_, std::move(entries)});
+    }
+    if (open == 0) return {};
+    const auto replies = calls.wait(calls.now().monotonic + kAnswerPatience, text_of(group_));
+    if (replies.empty()) return std::unexpected(silence);
+    for (const auto& [call, body] : replies) {
+      if (body && std::holds_alternative<CallError>(*body))
+        return std::unexpected(std::get<CallError>(*body));
+      if (!body || !std::holds_alternative<HighWaterResult>(*body)) return std::unexpected(silence);
+      --open;
+    }
+  }
 }
 
-std::vector<Bytes> PartitionRestore::next_entries() {
+bool PartitionRestore::has_more() {
+  if (!read_.empty()) return true;
+  auto entry = rest_ ? rest_() : std::nullopt;
+  if (!entry || lies_behind(header_of(*entry), source_.until)) {
+    rest_ = nullptr;
+    return false;
+  }
+  read_.push_back(std::move(*entry));
+  return true;
+}
+
+std::vector<Bytes> PartitionRestore::next_call() {
   std::vector<Bytes> entries;
-  std::uint64_t bytes = 0;
-  while (entries.size() < kRestoreCallEntriesMax) {
-    if (!kept_ && !ended_) kept_ = next_entry();
-    ended_ = !kept_;
-    if (ended_) break;
-    if (!entries.empty() && bytes + kept_->size() > kCallBytes) break;
-    bytes += kept_->size();
-    entries.push_back(std::move(*kept_));
-    kept_.reset();
-  }
-  if (!entries.empty()) {
-    const auto last = log::parse_entry(entries.back().span());
-    const std::uint64_t next = last ? last->header.first_id.value + last->header.transactions : 0;
-    show(text_of(group_) + ": " + std::to_string(next) + " of " + std::to_string(until_.value) +
-         " transactions");
+  for (std::uint64_t bytes = 0; entries.size() < kRestoreCallEntriesMax && has_more(); read_.pop_front()) {
+    bytes += read_.front().size();
+    if (!entries.empty() && bytes > source_.call_bytes) break;
+    entries.push_back(std::move(read_.front()));
   }
   return entries;
 }

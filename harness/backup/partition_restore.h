@@ -1,21 +1,30 @@
-// Commits a backup's entries of one partition again, in a cluster whose log is a beginning of the backup's, or empty.
+// Commits a backup's entries of one partition again, behind a base (node/log/log_state.h), in a cluster whose log is a beginning of
+// that, or empty. Several calls are on their way at once; when one fails, it looks how far the log has come.
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <expected>
+#include <functional>
 #include <optional>
 
-#include "harness/backup/directory.h"
 #include "harness/backup/questions.h"
-#include "harness/backup/reader.h"
 
 namespace reel::harness {
 
 class PartitionRestore {
  public:
-  // Everything before `until`, which is no more than the backup has.
-  PartitionRestore(real::Loop& loop, RealClient& client, const BackupDirectory& backup, GroupId group,
-                   TxnId until)
-      : loop_(loop), client_(client), cluster_(loop, client), backup_(backup), group_(group), until_(until) {}
+  // Entry after entry, and at the end nothing.
+  using Entries = std::function<std::optional<Bytes>()>;
+  struct Source {
+    std::function<Entries(TxnId)> open;     // at the entry that holds this transaction; 0: at the first
+    TxnId until;                            // what is restored is before it; no more than there is
+    Index opened_max;                       // no session of the copied log was drawn later; not 0
+    std::uint64_t call_bytes = 512u << 10;  // an entry that is larger goes alone
+  };
+
+  PartitionRestore(BackupQuestions& cluster, GroupId group, Source source)
+      : cluster_(cluster), group_(group), source_(std::move(source)) {}
 
   // Up to which transaction the cluster has it already. Refuses (CommandError) when they are others than the backup's.
   TxnId compare();
@@ -23,20 +32,18 @@ class PartitionRestore {
   void run();
 
  private:
-  [[nodiscard]] bool begins_alike(TxnId here);
-  [[nodiscard]] std::optional<Bytes> next_entry();
-  [[nodiscard]] std::vector<Bytes> next_entries();
+  void begin();
+  [[nodiscard]] std::expected<void, CallError> send_rest();
+  [[nodiscard]] bool has_more();
+  [[nodiscard]] std::vector<Bytes> next_call();
   [[noreturn]] void refuse_other(TxnId here) const;
 
-  real::Loop& loop_;
-  RealClient& client_;
-  BackupQuestions cluster_;
-  const BackupDirectory& backup_;
+  BackupQuestions& cluster_;
   GroupId group_;
-  TxnId until_;
-  std::optional<BackupReader> rest_;  // behind what the cluster has
-  std::optional<Bytes> kept_;         // read, and not sent yet
-  bool ended_ = false;                // there is nothing more to read
+  Source source_;
+  NodeId leader_;           // as of compare()
+  std::deque<Bytes> read_;  // and not sent yet
+  Entries rest_;            // behind those; empty: there is no more
 };
 
 }  // namespace reel::harness

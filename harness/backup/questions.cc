@@ -1,7 +1,5 @@
 #include "harness/backup/questions.h"
 
-#include <algorithm>
-
 #include "harness/process/refusal.h"
 
 namespace reel::harness {
@@ -12,7 +10,7 @@ constexpr io::Duration kMoment = io::milliseconds(500);
 }  // namespace
 
 ClientReply BackupQuestions::answer(const ClientCall& call, const std::string& who) {
-  return insist(loop_, client_, call, kPatience, who);
+  return calls_.insist(call, kPatience, who, calls_.answering());
 }
 
 void BackupQuestions::refuse_reply(const ClientReply& reply, const std::string& who) {
@@ -21,22 +19,27 @@ void BackupQuestions::refuse_reply(const ClientReply& reply, const std::string& 
   refuse(who + ": the cluster refused (" + std::string(name_of(error->code)) + "): " + error->text);
 }
 
-TxnId BackupQuestions::high_water(GroupId group) {
-  return ask<HighWaterResult>(HighWaterCall{group, true}, text_of(group)).high_water;
+HighWaterResult BackupQuestions::high_water(GroupId group) {
+  return ask<HighWaterResult>(HighWaterCall{group, true}, text_of(group));
 }
 
-ClientReply BackupQuestions::feed(GroupId group, TxnId from) {
-  const FeedCall call{group, from, kFeedCallBytesMax, kMoment};
-  ClientReply reply = insist(loop_, client_, call, kPatience, text_of(group), reader_);
-  const auto* feed = std::get_if<FeedResult>(&reply);
-  if (feed != nullptr && feed->entries.empty()) ++reader_;  // it may be far behind: another one is asked next
-  return reply;
-}
-
-void BackupQuestions::prefer(NodeId node) {
-  const std::vector<NodeId> nodes = client_.everyone();
-  const auto found = std::ranges::find(nodes, node);
-  if (found != nodes.end()) reader_ = static_cast<std::size_t>(found - nodes.begin());
+std::expected<FeedResult, TxnId> BackupQuestions::feed(GroupId group, TxnId from, Index entry) {
+  FeedCall call{group, from, feed_bytes_, kMoment};
+  call.entry = entry;
+  const io::Instant end = calls_.now().monotonic + kPatience;
+  // Who has nothing may be far behind.
+  for (std::size_t first = calls_.answering(); calls_.now().monotonic < end; first = calls_.answering() + 1) {
+    ClientReply reply = calls_.insist(call, kPatience, text_of(group), first);
+    const auto* error = std::get_if<CallError>(&reply);
+    if (error != nullptr && error->code == ErrorCode::truncated) return std::unexpected(TxnId(error->limit));
+    auto* feed = std::get_if<FeedResult>(&reply);
+    if (feed == nullptr) refuse_reply(reply, text_of(group));
+    if (feed->next_entry > entry) return std::move(*feed);
+    if (!feed->entries.empty())
+      refuse(text_of(group) + ": a node is of an earlier version: use the `reel` of that version");
+  }
+  refuse(text_of(group) + ": no node that answers has transaction " + std::to_string(from.value) +
+         ": see `reel status`, and run it again when a majority is up, or with --unsafe");
 }
 
 std::vector<ReaderGroupStatus> BackupQuestions::reader_groups() {

@@ -2,10 +2,11 @@
 // and on errors that asking again does not change, it is refused (CommandError).
 #pragma once
 
+#include <expected>
 #include <string>
 #include <vector>
 
-#include "harness/real/insistent_call.h"
+#include "harness/process/blocking_calls.h"
 
 namespace reel::harness {
 
@@ -13,7 +14,11 @@ class BackupQuestions {
  public:
   static constexpr io::Duration kPatience = io::seconds(60);
 
-  BackupQuestions(real::Loop& loop, RealClient& client) : loop_(loop), client_(client) {}
+  // `feed_bytes`: the credit of each feed.
+  explicit BackupQuestions(BlockingCalls& calls, std::uint32_t feed_bytes = kFeedCallBytesMax)
+      : calls_(calls), feed_bytes_(feed_bytes) {}
+
+  BlockingCalls& calls() const { return calls_; }
 
   // `who` names what was asked for, if it is refused.
   template <class Result>
@@ -27,17 +32,14 @@ class BackupQuestions {
   [[noreturn]] static void refuse_reply(const ClientReply& reply, const std::string& who);
 
   // At least everything that is committed now is before it.
-  [[nodiscard]] TxnId high_water(GroupId group);
-  // Entries from the one that holds transaction `from` on; none if that takes longer than a moment to come.
-  [[nodiscard]] ClientReply feed(GroupId group, TxnId from);
-  // Feeds are asked of this node first.
-  void prefer(NodeId node);
+  [[nodiscard]] HighWaterResult high_water(GroupId group);
+  // By entry (FeedCall::entry), of a node that has something there. Or the first transaction that is kept, if that was dropped.
+  [[nodiscard]] std::expected<FeedResult, TxnId> feed(GroupId group, TxnId from, Index entry);
   [[nodiscard]] std::vector<ReaderGroupStatus> reader_groups();
 
  private:
-  real::Loop& loop_;
-  RealClient& client_;
-  std::size_t reader_ = 0;  // whom feeds are asked of first
+  BlockingCalls& calls_;
+  std::uint32_t feed_bytes_;
 };
 
 // "partition 3"

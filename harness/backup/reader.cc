@@ -57,16 +57,12 @@ std::optional<log::Base> base_of(const BackupDirectory& backup, GroupId group) {
   return parsed ? log::base_in(parsed->header) : std::nullopt;
 }
 
-std::uint64_t time_of(const Bytes& entry) {
-  const auto parsed = log::parse_entry(entry.span());
-  return parsed ? parsed->header.time : 0;
-}
-
 BackupReader::BackupReader(const BackupDirectory& backup, GroupId group, TxnId from)
-    : source_(backup.path), from_(from) {
+    : source_(backup.path), from_(from), begun_(from == TxnId()) {
   const auto it = backup.segments.find(group);
   if (it == backup.segments.end()) return;
   files_ = &it->second;
+  if (begun_) return;
   while (file_ < files_->size() && (*files_)[file_].seal.summary.end.next_id <= from) ++file_;
   if (file_ == files_->size()) return;
   const std::vector<segments::BlockPlace>& blocks = (*files_)[file_].blocks;

@@ -20,12 +20,9 @@ void check_content(BackupDirectory& backup, const std::function<void(std::uint64
 // What the partition's copy begins with, if that is a base; nothing if it cannot be read either.
 [[nodiscard]] std::optional<log::Base> base_of(const BackupDirectory& backup, GroupId group);
 
-// When the entry's first transaction was committed. Of all entries of a log none has the same; 0: it cannot be read.
-[[nodiscard]] std::uint64_t time_of(const Bytes& entry);
-
 class BackupReader {
  public:
-  // From the entry on that holds this transaction. The directory stays as it is meanwhile.
+  // From the entry on that holds this transaction; 0: from the first. The directory stays as it is meanwhile.
   BackupReader(const BackupDirectory& backup, GroupId group, TxnId from);
 
   // The next entry; nothing at the end. An error is a sentence.
@@ -41,7 +38,7 @@ class BackupReader {
   std::vector<Entry> entries_;
   std::size_t at_ = 0;
   TxnId from_;
-  bool begun_ = false;  // everything from here on, burned requests too
+  bool begun_;  // everything from here on, burned requests too
 };
 
 }  // namespace reel::harness

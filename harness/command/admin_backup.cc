@@ -15,6 +15,7 @@
 #include "harness/command/connect_flags.h"
 #include "harness/process/progress.h"
 #include "harness/real/cluster_survey.h"
+#include "harness/real/insistent_call.h"
 
 namespace reel::harness {
 namespace {
@@ -142,15 +143,14 @@ struct Extent {
   Marks low_water;
 };
 
-Extent extent_of(real::Loop& loop, RealClient& client, const BackupFlags& flags) {
-  BackupQuestions cluster(loop, client);
+Extent extent_of(BackupQuestions& cluster, const BackupFlags& flags) {
   Extent extent;
   const auto kept = cluster.ask<RetentionResult>(RetentionCall{}, "the cluster's partitions").partitions;
   for (const PartitionRetention& partition : kept) extent.low_water[partition.group] = partition.low_water;
   extent.manifest.partitions = static_cast<std::uint32_t>(kept.size());
   extent.manifest.readers =
       marks_of(cluster.reader_groups());  // before the ends, so that none is behind them
-  Cut cut = MarkReader(loop, client).read(groups_of(flags, extent.manifest.partitions));
+  Cut cut = MarkReader(cluster.calls()).read(groups_of(flags, extent.manifest.partitions));
   extent.ends = std::move(cut.marks);
   extent.manifest.one_moment = cut.one_moment;
   return extent;
@@ -176,6 +176,10 @@ Extent extent_without_leader(const Statuses& nodes, const BackupFlags& flags) {
   Marks ends = known_ends(nodes);
   extent.manifest.partitions = ends.rbegin()->first.value;
   extent.manifest.forced_at_s = static_cast<std::uint32_t>(std::time(nullptr));
+  for (const auto& [node, status] : nodes) {
+    for (const GroupStatus& group : status.groups)
+      extent.manifest.opened_max = std::max(extent.manifest.opened_max, group.last + group.base_index.value);
+  }
   const bool cluster_is_led = leader_of(nodes, kClusterGroup) != NodeId();
   for (const GroupId group : groups_of(flags, extent.manifest.partitions)) {
     const NodeId leader = leader_of(nodes, group);
@@ -233,17 +237,19 @@ Exit backup(const BackupFlags& flags) {
     refuse(flags.directory + " is a backup of cluster " + std::to_string(before->cluster()) +
            ", and this is " + std::to_string(client.cluster().value) + ": give another directory");
   }
-  BackupQuestions cluster(loop, client);
   const auto nodes = survey(loop, client);
+  RealCalls calls(loop, client);
+  BackupQuestions cluster(calls);
   if (!flags.unsafe) refuse_what_is_lost(nodes, flags);
   auto [manifest, ends, low_water] =
-      flags.unsafe ? extent_without_leader(nodes, flags) : extent_of(loop, client, flags);
+      flags.unsafe ? extent_without_leader(nodes, flags) : extent_of(cluster, flags);
   manifest.cluster = client.cluster().value;
   for (const auto& [node, status] : nodes) {
     manifest.forced_at_s = std::max(manifest.forced_at_s, status.forced_at_s);
   }
   if (before->manifest) {
     manifest.copied = before->manifest->copied;
+    manifest.opened_max = std::max(manifest.opened_max, before->manifest->opened_max);
     manifest.suspect = before->manifest->suspect;
     manifest.partitions =
         std::max(manifest.partitions, before->manifest->partitions);  // survivors may know fewer
@@ -262,8 +268,10 @@ Exit backup(const BackupFlags& flags) {
   for (const auto& [group, end] : ends) {
     PartitionCopy copy(cluster, *before, client.cluster(), group, low_water[group]);
     const TxnId before_it = copy.next();
+    const HighWaterResult now = flags.unsafe ? HighWaterResult{} : cluster.high_water(group);
+    manifest.opened_max = std::max(manifest.opened_max, now.applied + now.base_index.value);
     // What an earlier run copied may be more than survivors know.
-    copy.run(flags.unsafe ? std::max(end, before_it) : end, leader_of(nodes, group));
+    copy.run(flags.unsafe ? std::max(end, before_it) : end, now.applied);
     manifest.copied[group.value - 1] = {copy.first(), copy.next()};
     const TxnId from = std::max(before_it, copy.first());
     transactions += copy.next() - from;

@@ -1,15 +1,19 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "harness/backup/entries.h"
 #include "harness/backup/one_moment.h"
 #include "harness/backup/partition_restore.h"
+#include "harness/backup/reader.h"
 #include "harness/command/admin.h"
 #include "harness/command/connect_flags.h"
 #include "harness/process/progress.h"
+#include "harness/real/insistent_call.h"
 
 namespace reel::harness {
 namespace {
@@ -44,21 +48,50 @@ BackupDirectory read_whole(const std::string& directory, bool unfinished) {
   return std::move(*backup);
 }
 
-// What comes back of each partition: everything before this.
+// What comes back of each partition: everything before this. One that was empty gets its base all the same.
 Marks ends_of(const BackupDirectory& backup, bool unfinished) {
   Marks ends;
-  for (const auto& [group, files] : backup.segments) {
-    const TxnId end = unfinished ? backup.end(group).next_id : backup.cut(group);
-    if (end > TxnId()) ends[group] = end;
+  if (backup.manifest) {
+    for (const auto& [partition, range] : backup.manifest->copied)
+      ends[GroupId(partition + 1)] = backup.cut(GroupId(partition + 1));
   }
+  if (!unfinished) return ends;
+  for (const auto& [group, files] : backup.segments) ends[group] = backup.end(group).next_id;
   return ends;
+}
+
+// Of the sessions in a backup its manifest knows. Others were drawn when it had been made: no log has more entries than microseconds
+// have passed since it began, or was restored.
+Index opened_max_of(const BackupDirectory& backup) {
+  const auto now = std::chrono::duration_cast<std::chrono::microseconds>(
+      std::chrono::system_clock::now().time_since_epoch());
+  return std::max(Index(static_cast<std::uint64_t>(now.count())),
+                  backup.manifest ? backup.manifest->opened_max : Index());
+}
+
+PartitionRestore::Source source_of(const BackupDirectory& backup, GroupId group, TxnId until) {
+  const auto open = [&backup, group, until](TxnId from) {
+    return [&backup, group, until,
+            reader = std::make_shared<BackupReader>(backup, group, from)]() -> std::optional<Bytes> {
+      constexpr std::uint64_t kShownEntries = 256;
+      auto entry = reader->next();
+      if (!entry) refuse(backup.path + "/" + entry.error());
+      if (!*entry) return std::nullopt;
+      if ((*entry)->identity.index.value % kShownEntries == 1) {
+        show(fmt::format("{}: {} of {} transactions", text_of(group),
+                         header_of((*entry)->payload).first_id.value, until.value));
+      }
+      return std::move((*entry)->payload);
+    };
+  };
+  return {open, until, opened_max_of(backup)};
 }
 
 // Reader groups begin where history does. The cluster finds that out by itself, for some partitions at a time; unless somebody has
 // joined a group already, and it waits for what is gone.
-void wait_for_beginnings(real::Loop& loop, BackupQuestions& cluster, const Marks& firsts) {
+void wait_for_beginnings(BackupQuestions& cluster, const Marks& firsts) {
   constexpr int kTriesMax = 100;
-  constexpr kj::Duration kPause = 100 * kj::MILLISECONDS;
+  constexpr io::Duration kPause = io::milliseconds(100);
   std::size_t missing = firsts.size();
   for (int tries = 0; missing > 0 && tries < kTriesMax; ++tries) {
     const auto kept = cluster.ask<RetentionResult>(RetentionCall{}, "what history is kept").partitions;
@@ -68,7 +101,7 @@ void wait_for_beginnings(real::Loop& loop, BackupQuestions& cluster, const Marks
     };
     const auto late = static_cast<std::size_t>(std::ranges::count_if(kept, is_late));
     if (late < std::exchange(missing, late)) tries = 0;
-    if (late > 0) loop.io().provider->getTimer().afterDelay(kPause).wait(loop.wait_scope());
+    if (late > 0) cluster.calls().sleep(kPause, "what history is kept");
   }
 }
 
@@ -125,13 +158,15 @@ Exit restore(const RestoreFlags& flags) {
            std::to_string(backup.cluster()) +
            "`, or `reel up --cluster`, for hashes of lock keys depend on it");
   }
-  BackupQuestions cluster(loop, client);
+  RealCalls calls(loop, client);
+  BackupQuestions cluster(calls);
   const auto existing =
       cluster.ask<RetentionResult>(RetentionCall{}, "the cluster's partitions").partitions.size();
   const Marks ends = ends_of(backup, flags.unfinished);
   Marks before;
   for (const auto& [group, end] : ends) {
-    if (group.value <= existing) before[group] = PartitionRestore(loop, client, backup, group, end).compare();
+    if (group.value <= existing)
+      before[group] = PartitionRestore(cluster, group, source_of(backup, group, end)).compare();
   }
   std::uint32_t total = backup.manifest ? backup.manifest->partitions : 1;
   if (!backup.segments.empty()) total = std::max(total, backup.segments.rbegin()->first.value);
@@ -146,12 +181,12 @@ Exit restore(const RestoreFlags& flags) {
   std::uint64_t transactions = 0;
   Marks firsts;
   for (const auto& [group, end] : ends) {
-    PartitionRestore(loop, client, backup, group, end).run();
+    PartitionRestore(cluster, group, source_of(backup, group, end)).run();
     const auto base = base_of(backup, group);
     if (base) firsts[group] = base->next;
     transactions += end - std::max(before[group], base ? base->next : TxnId());
   }
-  wait_for_beginnings(loop, cluster, firsts);
+  wait_for_beginnings(cluster, firsts);
   restore_readers(cluster, backup, ends);
   show_done();
   if (flags.json) {

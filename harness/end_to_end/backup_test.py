@@ -143,6 +143,31 @@ class Backup(unittest.TestCase):
         self.refused("holds no backup", "admin", "restore", *restored.connect(), "--dir", restored.data_of(1))
         self.refused("are not the first ones", "admin", "restore", *restored.connect(), "--dir", self.backup)
 
+    def test_what_takes_no_id(self):
+        """Burns before the first transaction could be left out, and a shorter log could take a dropped session for new."""
+        original = self.cluster("original", nodes=1, partitions=3)
+        for partition in (0, 1):
+            original.run("resolve", *original.connect(), "--partition", partition, "--session", SESSION, "--sequence", 1)
+        self.assertEqual(self.admin(original, "backup")["transactions"], 0)
+        original.append([b"first"])
+        self.admin(original, "backup")
+        (self.backup / "segment-00000001-0000000000000001").unlink()
+        self.assertEqual(self.admin(original, "backup")["transactions"], 1)
+        for name in ("restored", "once more"):
+            later = [original.append([b"lost"], "--partition", partition)["opened"] for partition in range(3)]
+            restored = self.cluster(name, number=original.number, nodes=1)
+            for transactions in (1, 0):
+                self.assertEqual(self.admin(restored, "restore")["transactions"], transactions)
+            for partition in (0, 1):
+                burned = run_reel(REEL, "append", *restored.connect(), "--partition", partition, "--session", SESSION,
+                                  input=b"late\n")
+                self.assertEqual(burned.returncode, FINDING, "a request that was given up happened after all")
+            self.backup = self.directory / f"copy of {name}"
+            self.admin(restored, "backup")
+            for partition, opened in enumerate(later):
+                self.assertGreater(restored.append([b"new"], "--partition", partition)["opened"], opened)
+            original = restored
+
     def test_killed_in_the_middle(self):
         """Half a file that counts, or a restore that can neither go on nor begin again, is found out on the worst day."""
         original = self.cluster("original")

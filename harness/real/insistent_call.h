@@ -1,17 +1,30 @@
-// One call of a command-line program, made until it has an answer.
+// Calls of a command-line program, made until they have an answer.
 #pragma once
 
 #include <string>
 
+#include "harness/process/blocking_calls.h"
 #include "harness/real/real_client.h"
 #include "node/client_message.h"
 
 namespace reel::harness {
 
-// Asks node after node, and the leader that they name, until one gives a result, or an error that asking again does not
-// change; `first` says which of everyone() is asked first, round and round. Only for calls that may be repeated. Refuses
-// (CommandError) after `patience` (0: never), beginning with `who`, which names what was asked; and when loop.stop() is called
-// meanwhile. Attaches a host of its own to the client: attach yours afterwards.
+// Waits by running the loop; loop.stop() interrupts. Attaches itself to the client: attach yours afterwards.
+class RealCalls final : public BlockingCalls {
+ public:
+  RealCalls(real::Loop& loop, RealClient& client);
+  void on_start() override {}
+
+ private:
+  bool is_interrupted() const override { return loop_.heard_stop_signal(); }
+  bool block() override;
+  void unblock() override;
+
+  real::Loop& loop_;
+  bool unblocked_ = false;
+};
+
+// BlockingCalls::insist, for a single call.
 [[nodiscard]] ClientReply insist(real::Loop& loop, RealClient& client, const ClientCall& call,
                                  io::Duration patience, const std::string& who, std::size_t first = 0);
 
