@@ -1,6 +1,6 @@
 # What "correct" means. Two targets, because there are two independent judges: reel_model watches a run from inside
 # (the notes of nodes); reel_checkers judges client histories alone and knows nothing of nodes.
-add_library(reel_model STATIC bank_oracle.cc consensus_oracle.cc feed_oracle.cc lock_oracle.cc log_oracle.cc
+add_library(reel_model STATIC backup_oracle.cc bank_oracle.cc consensus_oracle.cc feed_oracle.cc lock_oracle.cc log_oracle.cc
                               overload_oracle.cc raft_specification.cc reader_group_oracle.cc retry_oracle.cc
                               state_machine_oracle.cc)
 target_link_libraries(reel_model PUBLIC reel_messages)
@@ -10,7 +10,7 @@ add_library(reel_checkers STATIC dependencies.cc dependency_graph.cc frontier.cc
 target_link_libraries(reel_checkers PUBLIC reel_ports)
 reel_test(checkers_test idle_test.cc key_value_test.cc linearizability_test.cc order_search_test.cc transactions_test.cc
           witness_test.cc BRUTE_FORCE LIBS reel_checkers)
-reel_test(oracles_test bank_oracle_test.cc consensus_oracle_test.cc feed_oracle_test.cc lock_oracle_test.cc
+reel_test(oracles_test backup_oracle_test.cc bank_oracle_test.cc consensus_oracle_test.cc feed_oracle_test.cc lock_oracle_test.cc
           log_oracle_test.cc overload_oracle_test.cc raft_specification_test.cc reader_group_oracle_test.cc retry_oracle_test.cc
           state_machine_oracle_test.cc LIBS reel_model)
 # Every interleaving of small clusters of the production core.

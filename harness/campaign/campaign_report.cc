@@ -57,9 +57,12 @@ std::vector<Cell> cells_of(sim::FaultKind kind) {
 bool is_noticeable(sim::FaultKind kind, Workload workload) {
   const bool groups = workload == Workload::mixed || workload == Workload::groups;
   if (kind == sim::FaultKind::client_zombie) return groups;
+  // Nobody else may write into their partitions.
+  if (kind == sim::FaultKind::load_burst) return workload != Workload::views && workload != Workload::backups;
   // These repeat and contend on purpose: no fault is credited with that.
   const bool contends = workload == Workload::locks || workload == Workload::bank ||
-                        workload == Workload::lists || workload == Workload::views;
+                        workload == Workload::lists || workload == Workload::views ||
+                        workload == Workload::backups;
   if (kind == sim::FaultKind::client_duplicate || kind == sim::FaultKind::load_hot_key) return !contends;
   if (kind != sim::FaultKind::admin_truncate) return true;
   return groups || workload == Workload::append || workload == Workload::machines ||

@@ -10,8 +10,9 @@ namespace reel::harness {
 
 void SimulationFlags::add_to(CLI::App& command) {
   command
-      .add_option("--workload", workload,
-                  "mixed, append, feed, log, locks, bank, groups, lists, views, overload or machines")
+      .add_option(
+          "--workload", workload,
+          "mixed, append, feed, log, locks, bank, groups, lists, views, overload, machines or backups")
       ->capture_default_str();
   command.add_option("--mode", mode, "bounded: being stuck after healing is a bug; unbounded: only safety")
       ->capture_default_str();
@@ -30,8 +31,9 @@ SimulationOptions SimulationFlags::options() const {
   SimulationOptions options;
   const auto known_workload = workload_by_name(workload);
   if (!known_workload)
-    misuse("unknown workload '" + workload +
-           "': use mixed, append, feed, log, locks, bank, groups, lists, views, overload or machines");
+    misuse(
+        "unknown workload '" + workload +
+        "': use mixed, append, feed, log, locks, bank, groups, lists, views, overload, machines or backups");
   options.workload = *known_workload;
   const auto known_mode = mode_by_name(mode);
   if (!known_mode) misuse("unknown mode '" + mode + "': use bounded or unbounded");

@@ -289,7 +289,7 @@ TEST(Shrink, MakesCertainWhatBefallsManyParcels) {
 TEST(Shrink, ClientsThatChooseNothingGetTheirWorkDone) {
   for (const Workload workload :
        {Workload::locks, Workload::bank, Workload::lists, Workload::views, Workload::append, Workload::feed,
-        Workload::log, Workload::groups, Workload::machines, Workload::overload}) {
+        Workload::log, Workload::groups, Workload::machines, Workload::overload, Workload::backups}) {
     SimulationOptions options = seeded(1, Setting::normal, workload);
     options.cuts.neutral.set(static_cast<std::size_t>(sim::Choice::workload));
     options.cuts.plan.emplace();

@@ -50,13 +50,16 @@ Oracles::Oracles(std::vector<NodeId> voters, const OracleOptions& options,
       has_lists_(options.lists),
       feeds_(options.partitions),
       machines_(options.machines ? options.partitions : 0),
-      marked_(std::move(marked)) {}
+      marked_(std::move(marked)) {
+  if (options.backups) backups_.emplace();
+}
 
 void Oracles::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
                       const node::Effects& effects) {
   if (violation_) return;
   const NodeId id = node.stamp().node;
   for (const node::Note& note : effects.notes) on_note(id, node.stamp().incarnation, note);
+  if (backups_) keep_for_backups(node, effects);
   if (const auto* done = std::get_if<node::DiskDone>(&event))
     take(retries_.answered(id, done->result, now.monotonic));
   for (const io::DiskRequest& request : effects.disk.requests())
@@ -117,6 +120,17 @@ void Oracles::on_base(NodeId node, const node::NoteApplied& applied) {
     feeds_of(applied.group).began(applied.next);
   }
   take(log.began(node, applied.next));
+}
+
+void Oracles::keep_for_backups(const node::Node& node, const node::Effects& effects) {
+  for (const node::Note& note : effects.notes) {
+    const auto* applied = std::get_if<node::NoteApplied>(&note);
+    if (applied == nullptr || applied->identity.kind != EntryKind::transactions) continue;
+    const auto entry = log::parse_entry(applied->payload.span());
+    if (!entry || log::base_in(entry->header)) continue;
+    const Index index = applied->identity.index + node.group(applied->group)->state().base_index().value;
+    backups_->applied(applied->group, index, entry->header.first_id, applied->next, applied->payload);
+  }
 }
 
 void Oracles::on_bank(const log::Transaction& transaction) {

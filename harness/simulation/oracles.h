@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "harness/simulation/simulated_machine.h"
+#include "model/backup_oracle.h"
 #include "model/bank_oracle.h"
 #include "model/consensus_oracle.h"
 #include "model/feed_oracle.h"
@@ -32,6 +33,7 @@ struct OracleOptions {
   bool bank = false;                // kBankGroup is the bank's
   bool lists = false;               // kListGroup is the list clients'
   bool machines = false;            // each partition has a SimulatedMachine
+  bool backups = false;             // somebody makes some
 };
 
 class Oracles final : public node::StepObserver {
@@ -74,6 +76,8 @@ class Oracles final : public node::StepObserver {
   // What somebody was told is committed; and the answer to a question that was asked when that was `before`.
   TxnId told(GroupId group) const { return machines_.at(group.value - 1).oracle.told(); }
   void answered(const QueryCall& asked, TxnId before, const QueryResult& result);
+  // Requires OracleOptions::backups.
+  const model::BackupOracle& backups() const { return backups_.value(); }
   // Of clients that overload the cluster (model/overload_oracle.h).
   void told_to_wait(NodeId client, NodeId node, io::Instant until);
   void free_to_ask(NodeId client) { overload_.free_to_ask(client); }
@@ -101,6 +105,7 @@ class Oracles final : public node::StepObserver {
   void on_note(NodeId node, Incarnation life, const node::Note& note);
   void on_applied(NodeId node, const node::NoteApplied& applied);
   void on_base(NodeId node, const node::NoteApplied& applied);
+  void keep_for_backups(const node::Node& node, const node::Effects& effects);
   void on_bank(const log::Transaction& transaction);
   void on_machine(const node::Group& group);
   model::LogOracle& log_of(GroupId group) { return logs_[group.value - 1]; }
@@ -118,6 +123,7 @@ class Oracles final : public node::StepObserver {
   std::vector<model::FeedOracle> feeds_;  // likewise
   model::ReaderGroupOracle reader_group_;
   model::OverloadOracle overload_;
+  std::optional<model::BackupOracle> backups_;
   struct Machine {
     SimulatedMachine truth;  // that takes its transactions straight from the log
     model::StateMachineOracle oracle{truth.digest()};

@@ -83,6 +83,9 @@ enum class Place : std::uint32_t {
   machine_segment,
   alone,
   group_guests,
+  backup_generations,
+  backup_runs,
+  backup_segment,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -253,7 +256,7 @@ void draw_windows(Draw& draw, std::uint64_t sessions_min, log::LogOptions& log) 
 }
 
 void draw_locks(Draw& draw, const SimulationOptions& options, Shape& shape) {
-  const bool alone = options.workload == Workload::locks;
+  const bool alone = options.workload == Workload::locks || options.workload == Workload::backups;
   if (!alone && (options.workload != Workload::mixed || !draw.permille(Place::lock_clients, 300, 1))) return;
   shape.lock_clients = static_cast<std::uint32_t>(draw.range(Place::lock_clients, 2, 6));
   shape.lock_operations =
@@ -336,6 +339,15 @@ void draw_machines(Draw& draw, const SimulationOptions& options, Shape& shape) {
   shape.node.group.compactor.growth_per_snapshot = 1;
 }
 
+// Of what lock clients write, since they burn requests and change their sessions. Soon it lies in segments.
+void draw_backups(Draw& draw, const SimulationOptions& options, Shape& shape) {
+  if (options.workload != Workload::backups) return;
+  shape.backup_generations = static_cast<std::uint32_t>(draw.range(Place::backup_generations, 1, 2));
+  shape.backup_runs = static_cast<std::uint32_t>(draw.range(Place::backup_runs, 1, 4));
+  shape.node.group.compactor.segment_bytes = draw.log_range(Place::backup_segment, 1u << 9, 1u << 14);
+  shape.node.group.compactor.growth_per_snapshot = 1;
+}
+
 // Some get all of the log, as most programs do; others what a filter lets through, with credits that few records use up.
 ReaderShape draw_reader(Draw& draw, std::uint64_t reader, const SimulationOptions& options,
                         const Shape& shape) {
@@ -363,7 +375,7 @@ void draw_readers(Draw& draw, const SimulationOptions& options, Shape& shape) {
   std::uint64_t count = draw.range(Place::readers, 0, 2);
   if (options.workload == Workload::feed) count += 2;
   if (options.workload == Workload::append || options.workload == Workload::views) count = 0;
-  if (shape.group_retention) count = 0;
+  if (shape.group_retention || shape.backup_generations > 0) count = 0;
   for (std::uint64_t reader = 0; reader < count; ++reader) {
     shape.readers.push_back(draw_reader(draw, reader, options, shape));
   }
@@ -443,8 +455,9 @@ void draw_overload(Draw& draw, const SimulationOptions& options, Shape& shape) {
 // Some mixed runs have one workload alone, because it needs its partitions for itself.
 Workload draw_workload(Draw& draw, Workload wanted) {
   if (wanted != Workload::mixed) return wanted;
-  constexpr std::array<Workload, 3> kWorkloads{Workload::mixed, Workload::views, Workload::machines};
-  constexpr std::array<std::uint32_t, 3> kWeights{92, 4, 4};
+  constexpr std::array<Workload, 4> kWorkloads{Workload::mixed, Workload::backups, Workload::views,
+                                               Workload::machines};
+  constexpr std::array<std::uint32_t, 4> kWeights{89, 3, 4, 4};
   return kWorkloads[draw.pick(Place::alone, kWeights)];
 }
 
@@ -495,6 +508,7 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   draw_calls(draw, shape);
   draw_views(draw, options, shape);
   draw_machines(draw, options, shape);
+  draw_backups(draw, options, shape);
   shape.storm = io::seconds(static_cast<std::int64_t>(draw.range(Place::storm, 6, 12) * options.scale));
   draw_readers(draw, options, shape);
   shape.world.seed = options.seed;
@@ -595,6 +609,7 @@ const char* name_of(Workload workload) {
     case Workload::views: return "views";
     case Workload::overload: return "overload";
     case Workload::machines: return "machines";
+    case Workload::backups: return "backups";
   }
   return "?";
 }
@@ -625,7 +640,8 @@ std::optional<Setting> setting_by_name(std::string_view name) {
 std::optional<Workload> workload_by_name(std::string_view name) {
   for (const Workload workload :
        {Workload::mixed, Workload::append, Workload::feed, Workload::log, Workload::locks, Workload::bank,
-        Workload::groups, Workload::lists, Workload::views, Workload::overload, Workload::machines}) {
+        Workload::groups, Workload::lists, Workload::views, Workload::overload, Workload::machines,
+        Workload::backups}) {
     if (name == name_of(workload)) return workload;
   }
   return std::nullopt;

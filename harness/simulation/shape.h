@@ -35,7 +35,8 @@ enum class Workload : std::uint8_t {
   lists,
   views,
   overload,
-  machines
+  machines,
+  backups
 };
 
 // How parcels travel in the simulated network.
@@ -134,8 +135,10 @@ struct Shape {
   bool view_durable = false;           // their views survive their crashes
   std::uint32_t query_clients = 0;     // that ask partitions' state machines; 0: there are no machines
   std::uint32_t query_operations = 0;  // of each
-  bool lock_looks = false;             // they ask what became of a request before they resolve it
-  bool rpc = false;                    // Wire::rpc
+  std::uint32_t backup_generations = 0;      // of logs that are restored from the one before; 0: no backups
+  std::uint32_t backup_runs = 0;             // before each restore
+  bool lock_looks = false;                   // they ask what became of a request before they resolve it
+  bool rpc = false;                          // Wire::rpc
   std::uint32_t stream_damage_permille = 0;  // of segments between replicas under net.corrupt, at least
   io::Duration storm = io::seconds(10);      // how long faults go on
   client::AppenderOptions appender;          // how calls are made: whom they are for is filled in

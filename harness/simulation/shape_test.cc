@@ -88,7 +88,8 @@ TEST(Shape, EverySeedDrawsALegalShape) {
     ASSERT_GT(group.heartbeat_interval.ns, 2 * shape.world.network.base_max.ns) << "seed " << seed;
     const Workload workload = options.workload;
     ASSERT_EQ(shape.appenders.empty(), workload == Workload::log || workload == Workload::locks ||
-                                           workload == Workload::bank || shape.view_clients > 0);
+                                           workload == Workload::bank || shape.view_clients > 0 ||
+                                           shape.backup_generations > 0);
     ASSERT_GE(shape.bank_accounts, 2u) << "a transfer needs two";
     ASSERT_EQ(shape.log_clients > 0 && options.workload == Workload::append, false);
     for (const ClientShape& client : shape.appenders) {

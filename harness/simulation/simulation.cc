@@ -32,6 +32,16 @@ constexpr std::uint32_t kPrioritiesPermille = 500;
 // Keys the seed of a world whose shape has another one (Cuts::respin).
 constexpr std::uint64_t kRespin = 0x7265'7370'696e;
 
+// That are there from the start.
+std::uint32_t first_partitions(const Shape& shape) {
+  if (shape.backup_generations > 0) return kCopiedPartitions * (shape.backup_generations + 1);
+  if (shape.view_clients > 0) return shape.view_partitions;
+  if (shape.list_clients > 0) return kListGroup.value;
+  if (shape.bank_clients > 0) return kBankGroup.value;
+  if (shape.lock_clients > 0) return kLockGroup.value;
+  return shape.log_clients > 0 ? LogClientPlan().group.value : 1;
+}
+
 // What lies there is another node's, or of a later version, and is to be put right.
 bool belongs_elsewhere(const sim::Disk& disk) {
   return disk.ever(sim::FaultKind::disk_swapped) || disk.ever(sim::FaultKind::node_upgrade);
@@ -53,17 +63,12 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   if (options.cuts.respin != 0)
     shape_.world.seed = io::keyed_hash(options.seed, {kRespin, options.cuts.respin});
   for (std::uint32_t node = 1; node <= shape_.nodes; ++node) voters_.push_back(NodeId(node));
-  partitions_ = shape_.view_clients > 0   ? shape_.view_partitions
-                : shape_.list_clients > 0 ? kListGroup.value
-                : shape_.bank_clients > 0 ? kBankGroup.value
-                : shape_.lock_clients > 0 ? 3
-                : shape_.log_clients > 0  ? 2
-                                          : 1;
+  partitions_ = first_partitions(shape_);
   total_ = partitions_ + shape_.group_partitions;
   cluster_ = std::make_unique<SimulatedCluster>(
       shape_.world, voters_,
       OracleOptions{total_, shape_.node.group.log.lock_keys_max, shape_.bank_clients > 0,
-                    shape_.list_clients > 0, shape_.query_clients > 0},
+                    shape_.list_clients > 0, shape_.query_clients > 0, shape_.backup_generations > 0},
       [this](std::string_view mark) { reached(mark); });
   world().decisions().override_with(overrides);
   world().decisions().set_listener(listener);
@@ -153,7 +158,7 @@ void Simulation::add_mischief() {
   options.self = NodeId(kFirstClient + clients_.size());
   options.powerless = options.self + 1;
   options.partitions = partitions_;
-  options.writes = shape_.view_clients == 0;
+  options.writes = shape_.view_clients == 0 && shape_.backup_generations == 0;
   options.call_bytes_max = shape_.node.group.call_bytes_max;
   options.spare_histories = [this] { return spare_histories(); };
   mischief_ =
@@ -165,6 +170,7 @@ void Simulation::add_mischief() {
 
 // Partitions that no client reads from where it likes. What a reader group has not read is kept, once there is such a group.
 std::vector<GroupId> Simulation::spare_histories() const {
+  if (shape_.backup_generations > 0) return {GroupId(partitions_)};
   std::vector<GroupId> spare;
   const bool group_is_to_come = shape_.group_members > 0 && oracles().group_done_with(GroupId(1)) == TxnId();
   if (shape_.view_clients > 0 || group_is_to_come) return spare;
@@ -339,7 +345,7 @@ bool Simulation::is_deliberate(std::string_view mark) const {
     return shape_.lock_clients > 0 || shape_.bank_clients > 0 || shape_.list_clients > 0 ||
            shape_.view_clients > 0;
   }
-  if (mark == "node.drops_history") return shape_.group_retention;
+  if (mark == "node.drops_history") return shape_.group_retention || shape_.backup_generations > 0;
   const bool moved = handed_over_ >= world().time() - kHandoverShows;
   return moved && (mark == "client.leader_changed" || mark == "raft.append_of_a_past_term");
 }

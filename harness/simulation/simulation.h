@@ -20,6 +20,7 @@
 #include "harness/simulation/simulated_cluster.h"
 #include "harness/simulation/situations.h"
 #include "harness/simulation/traffic.h"
+#include "harness/simulation/workloads/backup_client.h"
 #include "harness/simulation/workloads/bank_client.h"
 #include "harness/simulation/workloads/group_client.h"
 #include "harness/simulation/workloads/list_client.h"
@@ -142,6 +143,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void add_group_clients();
   void add_view_clients();
   void add_query_clients();
+  void add_backup_client();
   // All nodes, beginning with one that is drawn for this client.
   std::vector<NodeId> nodes_from_anywhere(NodeId client);
   void add_client(NodeId id, sim::HostFactory factory, io::Rights more = io::Rights::none);
@@ -178,6 +180,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool operator_done() const;
   std::optional<Laggard> first_laggard() const;
   bool is_lost_in_core(GroupId group, TxnId next) const;
+  bool backup_needs_the_silent() const;
   bool history_may_heal(NodeId node, GroupId group) const;
   bool history_may_grow(NodeId node, GroupId group) const;
   std::string who_waits() const;
@@ -230,6 +233,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<ViewMemory>> view_memories_;
   ViewTruth view_truth_;
   std::vector<std::unique_ptr<QueryMemory>> query_memories_;
+  std::unique_ptr<BackupMemory> backup_memory_;
   RareCounts rare_counts_{};
   Rares rare_;                  // told apart by machine
   bool group_is_read_ = false;  // a member of the reader group takes part that is no guest

@@ -17,6 +17,7 @@ void Simulation::add_clients() {
   add_group_clients();
   add_view_clients();
   add_query_clients();
+  add_backup_client();
 }
 
 void Simulation::add_appenders() {
@@ -119,6 +120,8 @@ void Simulation::add_lock_clients() {
         NodeId(kFirstClient + shape_.appenders.size() + shape_.readers.size() + shape_.log_clients + i);
     plan.operations = static_cast<std::uint32_t>(capped(shape_.lock_operations));
     plan.keys = shape_.lock_keys;
+    plan.is_copied = shape_.backup_generations > 0;
+    if (plan.is_copied) plan.group = GroupId(partitions_ - i % kCopiedPartitions);
     plan.looks = shape_.lock_looks;
     plan.repeats = options_.setting != Setting::calm;
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.lock_operations));
@@ -268,6 +271,25 @@ void Simulation::add_query_clients() {
       return make_query_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
+}
+
+void Simulation::add_backup_client() {
+  if (shape_.backup_generations == 0) return;
+  BackupPlan plan;
+  plan.self = NodeId(kFirstClient + clients_.size());
+  plan.nodes = nodes_from_anywhere(plan.self);
+  plan.generations = shape_.backup_generations;
+  plan.runs = shape_.backup_runs;
+  const std::uint32_t steps = backup_steps(plan.generations, plan.runs);
+  plan.think_mean = shape_.storm / (2 * std::int64_t{steps});
+  backup_memory_ = std::make_unique<BackupMemory>();
+  if (!takes_part(plan.self)) backup_memory_->steps = steps;
+  add_client(
+      plan.self,
+      [this, plan](io::Ports& ports) {
+        return make_backup_client(ports, plan, *backup_memory_, oracles(), world().decisions());
+      },
+      io::Rights::admin);
 }
 
 std::vector<NodeId> Simulation::nodes_from_anywhere(NodeId client) {

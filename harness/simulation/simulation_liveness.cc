@@ -65,6 +65,9 @@ void Simulation::for_each_asking_client(const Visit& visit) const {
   each_of("a list client", list_memories_, shape_.list_operations);
   each_of("a view client", view_memories_, shape_.view_operations);
   each_of("a query client", query_memories_, shape_.query_operations);
+  if (backup_memory_)
+    visit("the backup client", backup_memory_->steps,
+          backup_steps(shape_.backup_generations, shape_.backup_runs));
 }
 
 bool Simulation::clients_done() const {
@@ -166,6 +169,19 @@ bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
   });
 }
 
+// A backup reads all that is kept.
+bool Simulation::backup_needs_the_silent() const {
+  if (!backup_memory_ || first_laggard()) return false;
+  const node::Node& node = driver(core_.front())->node();
+  for (GroupId group(1); group.value <= total_; ++group) {
+    const TxnId first = node.group(kClusterGroup)->coordinator()->state().low_water(group);
+    for (TxnId id = first; id < node.group(group)->state().next_id(); ++id) {
+      if (is_lost_in_core(group, id)) return true;
+    }
+  }
+  return false;
+}
+
 // Has it damage in its segments that somebody in the core could mend?
 bool Simulation::history_may_heal(NodeId node, GroupId group) const {
   const std::vector<segments::Damage> damages = driver(node)->node().archive()->damages(group);
@@ -227,7 +243,8 @@ void Simulation::heal_and_settle() {
            is_lost_in_core(LogClientPlan().group, memory->position);
   };
   if (!done && !over() && bounded &&
-      (waits_for_the_silent() || std::ranges::any_of(log_memories_, reads_what_is_lost)))
+      (waits_for_the_silent() || backup_needs_the_silent() ||
+       std::ranges::any_of(log_memories_, reads_what_is_lost)))
     done = widen_core(healed);
   settled_ = done;
   // Crashes alone leave nothing that all voters together could not decide.

@@ -58,6 +58,7 @@ class LockClient {
   void act(sim::FiberHost& host) {
     if (choices_.one_in(20)) new_session(memory_.known);
     if (choices_.below(3) != 0) read(host);
+    if (plan_.is_copied && plan_.repeats && choices_.one_in(3)) return give_up(host);
     constexpr std::uint64_t kPlain = 9;
     switch (plan_.repeats ? choices_.below(kPlain + 1, kPlain) : kPlain) {
       case 0: return give_up(host);
@@ -128,6 +129,8 @@ class LockClient {
       oracles_.mark("client.session_expired");
       memory_.known = std::max(memory_.known, Index(error.limit));
       new_session(memory_.known);
+    } else if (error.code == ErrorCode::truncated && plan_.is_copied) {
+      memory_.position = TxnId(error.limit);
     } else {
       oracles_.complain("client-refused", std::string("a lock client was refused: ") + error.text);
     }

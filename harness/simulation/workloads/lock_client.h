@@ -31,7 +31,8 @@ inline constexpr GroupId kLockGroup{3};
 struct LockClientPlan {
   const io::ParcelCodec* call_codec = nullptr;
   GroupId group = kLockGroup;
-  bool looks = false;  // asks what became of a request, before it resolves it
+  bool is_copied = false;  // into backups: it burns more requests, and bears that history is dropped
+  bool looks = false;      // asks what became of a request, before it resolves it
   std::vector<NodeId> nodes;
   NodeId self;
   std::uint32_t operations = 0;

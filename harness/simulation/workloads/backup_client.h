@@ -1,0 +1,52 @@
+// An operator who copies two partitions in some runs and restores them into two empty ones, by the code of `reel admin backup` and
+// `restore`; only the files are memory. Then requests of the old logs are repeated in the new ones, before and after new sessions
+// have pushed theirs out. What was restored may be copied and restored again: a second generation.
+//
+// Others write to the last two partitions. Each generation lies two below the one before, so the last has the cluster's own.
+// Whatever a crash interrupts is begun again, as one would with the commands.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "harness/simulation/oracles.h"
+#include "sim/decisions.h"
+
+namespace reel::harness {
+
+inline constexpr std::uint32_t kCopiedPartitions = 2;
+
+// Survives the client's crashes.
+struct BackupMemory {
+  struct Partition {
+    std::vector<Bytes> entries;
+    std::optional<TxnId> first;  // as a run has said
+    TxnId until;                 // of the last run
+    Index opened_max;            // likewise
+    std::optional<TxnId> dropped_before;
+  };
+  std::map<GroupId, Partition> partitions;
+  std::uint32_t steps = 0;  // that are done
+  std::uint64_t draws = 0;
+};
+
+struct BackupPlan {
+  std::vector<NodeId> nodes;
+  NodeId self;
+  std::uint32_t generations = 1;
+  std::uint32_t runs = 1;  // of the backup, in each
+  io::Duration think_mean;
+};
+
+// Runs, a restore and repeated requests, for each generation.
+[[nodiscard]] constexpr std::uint32_t backup_steps(std::uint32_t generations, std::uint32_t runs) {
+  return generations * (runs + 2);
+}
+
+[[nodiscard]] std::unique_ptr<io::Host> make_backup_client(io::Ports& ports, const BackupPlan& plan,
+                                                           BackupMemory& memory, Oracles& oracles,
+                                                           sim::Decisions& decisions);
+
+}  // namespace reel::harness
