@@ -404,6 +404,7 @@ std::vector<World::UnderWay> World::under_way(io::NodeId to) const {
     if (event.kind == EventKind::control || event.machine != receiver.index) return;
     const bool boot = event.kind == EventKind::boot;
     if (boot ? !receiver.boot_due || event.a != receiver.boot_ticket : event.life != receiver.life) return;
+    if (!boot && !receiver.running) return;  // it went with that life
     if (event.kind == EventKind::wake && event.a != receiver.wake_ticket) return;
     const bool travels = !boot && event.kind != EventKind::wake && event.kind != EventKind::disk;
     found.push_back({time, event.kind, travels ? id_of(event.peer) : io::NodeId(), event.parcel, {}});

@@ -292,6 +292,7 @@ TEST(World, CrashSilencesTheOldLife) {
   world.crash(NodeId(1), {.restart_after = io::milliseconds(10)});
   EXPECT_FALSE(world.running(NodeId(1)));
   EXPECT_EQ(world.host(NodeId(1)), nullptr);
+  EXPECT_EQ(world.under_way(NodeId(1)).size(), 1u) << "its boot";
   world.run_until(io::Instant{40'000'000});
   EXPECT_EQ(world.life(NodeId(1)), 2u);
   EXPECT_EQ(heard_1.count("wake"), 0u);
