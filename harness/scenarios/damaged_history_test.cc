@@ -202,6 +202,35 @@ TEST(Scenarios, AStateThatRotsComesFromAnotherNode) {
   });
 }
 
+// A crash had left a state that was brought, and that the log did not reach. The node relied on it, and removed its damaged own.
+TEST(Scenarios, AStateBeyondTheLogReplacesNoOther) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint64_t count = commit_until_compacted(cluster, client, 3);
+      client.sleep(kSoon);
+      const std::uint32_t node = cluster.follower(1);
+      cluster.crash(node);
+      for (std::uint64_t i = 0; i < 2 * count; ++i) commit(client, noise(count + i));
+      client.sleep(kSoon);
+      cluster.restart(node);
+      while (cluster.seen("group.brings_history") == 0) client.sleep(io::microseconds(50));
+      cluster.crash(node);
+      cluster.isolate(node);
+      cluster.restart(node);
+      client.sleep(kSoon);
+      ASSERT_GT(cluster.rot_snapshots(node, false, SIZE_MAX, 1), 0u);
+      client.sleep(io::seconds(10));
+      cluster.crash(node);
+      cluster.restart(node);
+      client.sleep(kSoon);
+      EXPECT_EQ(cluster.seen("group.no_snapshot_can_be_read"), 0u);
+      cluster.heal();
+      expect_agreement(cluster, client, 3);
+    });
+  });
+}
+
 // For one start no node could open its saved states. Each removed them, to fetch another one's.
 TEST(Scenarios, StatesThatNobodyCanReadStay) {
   for_seeds([](std::uint64_t seed) {

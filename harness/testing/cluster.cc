@@ -300,8 +300,8 @@ std::optional<std::vector<Read>> Client::feed(const FeedCall& call, io::Duration
 }
 
 bool Client::begin_at(std::uint64_t first, std::uint32_t partition, io::Duration limit) {
-  REEL_CHECK(first > 0);
-  const log::Base base{TxnId(first), first + static_cast<std::uint64_t>(inside_.host->now().wall.ns)};
+  const auto now = static_cast<std::uint64_t>(inside_.host->now().wall.ns);
+  const log::Base base{TxnId(first), first + now, Index(now / 1000)};
   const RestoreCall call{group_of(partition), {Bytes::copy_of(log::encode_base(base))}};
   return inside_.ask<HighWaterResult>(call, limit).has_value();
 }
@@ -602,13 +602,15 @@ std::size_t Cluster::rot(std::uint32_t node, std::string_view bytes) {
       node, [&](const sim::DiskSector& sector) { return holds(disk, sector, bytes); }, rot_sector);
 }
 
-std::size_t Cluster::rot_snapshots(std::uint32_t node, bool entirely, std::size_t newest) {
+std::size_t Cluster::rot_snapshots(std::uint32_t node, bool entirely, std::size_t newest,
+                                   std::size_t spared) {
   const sim::Disk& disk = world_->world.disk(NodeId(node));
   std::vector<std::string> names;  // in order of what they cover, within a partition
   for (const io::FileEntry& file : disk.files()) {
     if (is_snapshot(file.name)) names.push_back(file.name);
   }
   if (names.size() > newest) names.erase(names.begin(), names.end() - static_cast<std::ptrdiff_t>(newest));
+  names.resize(names.size() - std::min(spared, names.size()));
   const auto wanted = [&](const sim::DiskSector& sector) {
     const bool seal = sector.page == 0 || sector.page + 1 == disk.durable_pages(sector.file);
     return std::ranges::find(names, sector.file) != names.end() && (entirely || !seal);

@@ -130,7 +130,7 @@ class Client {
   std::optional<Answer> query(std::string_view question, std::uint32_t partition = 0,
                               io::Duration limit = io::seconds(30));
   // As if the partition had come back from a backup without its first transactions: the next one is `first`. Nobody may have
-  // appended to it. False: no answer in time, or it is not empty.
+  // appended to it. False: no answer in time, or it is not empty, or its state machine needs what is missing.
   bool begin_at(std::uint64_t first, std::uint32_t partition = 0, io::Duration limit = io::seconds(30));
   // There are `total` partitions from now on, if there were fewer (at most 16). How many there are.
   std::optional<std::uint32_t> create_partitions(std::uint32_t total, io::Duration limit = io::seconds(30));
@@ -218,8 +218,9 @@ class Cluster {
   // stop for good because of it, and says why.
   std::size_t rot(std::uint32_t node, std::string_view bytes);
   // The same in the states that it has saved, or in the `newest` of them: in all of their content, or `entirely`, so that it
-  // cannot even tell what they were.
-  std::size_t rot_snapshots(std::uint32_t node, bool entirely, std::size_t newest = SIZE_MAX);
+  // cannot even tell what they were. The very newest may be `spared`.
+  std::size_t rot_snapshots(std::uint32_t node, bool entirely, std::size_t newest = SIZE_MAX,
+                            std::size_t spared = 0);
   // The states that it has saved are whole, and cannot be opened, as if they had another owner.
   void deny_snapshots(std::uint32_t node, bool denied = true);
   // Its disk makes this mistake with every sector that holds these bytes and is durable, or with the next read of one of them.

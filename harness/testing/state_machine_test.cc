@@ -120,6 +120,19 @@ TEST(StateMachine, SurvivesAPowerLoss) {
   })) << text_of(cluster);
 }
 
+// Every restored log begins with a base: it could be refused though nothing is missing, or confuse the machine.
+TEST(StateMachine, IsRestoredOnlyWithAllTransactions) {
+  Cluster cluster(with_phone_book(2));
+  EXPECT_TRUE(cluster.run([&](Client& client) {
+    EXPECT_FALSE(client.begin_at(7));
+    ASSERT_TRUE(client.begin_at(0));
+    set(client, "ann", "50");
+    fill(cluster, client);
+    cluster.power_loss();
+    EXPECT_EQ(client.query("ann")->text, "50");
+  })) << text_of(cluster);
+}
+
 // A node that was away for longer than the others keep their logs could go on with a hole in its state.
 TEST(StateMachine, ComesToANodeThatWasAwayForLong) {
   Cluster cluster(with_phone_book(3));
