@@ -351,6 +351,11 @@ void PlanDraw::fill(FaultProgram& program, std::uint32_t number) {
     const std::uint64_t shortest = (50 * kMs) << range(program.kind, number, 12, 0, 5);
     interval(program, number, shortest, 2 * shortest);
     one_target(program, number);
+    // Replicas hold the same, and fill up together; that shows when the files that were ready are used up.
+    if (range(program.kind, number, 13, 0, 2) == 2) {
+      program.targets = options_.nodes;
+      if (program.kind == FaultKind::disk_full) interval(program, number, phase() / 2, phase());
+    }
     if (program.kind == FaultKind::disk_full)
       program.count = static_cast<std::uint32_t>(range(program.kind, number, 9, 0, 2));
     return;

@@ -86,6 +86,7 @@ enum class Place : std::uint32_t {
   backup_generations,
   backup_runs,
   backup_segment,
+  session_runs,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -255,6 +256,13 @@ void draw_windows(Draw& draw, std::uint64_t sessions_min, log::LogOptions& log) 
   }
 }
 
+// Sessions forget their oldest outcomes, those of requests that are still repeated too.
+void draw_session_runs(Draw& draw, log::SessionLimits& limits) {
+  if (limits.sessions_max == log::kSessionsMax || !draw.dimension(Place::session_runs)) return;
+  limits.runs_max =
+      limits.sessions_max * static_cast<std::uint32_t>(draw.log_range(Place::session_runs, 1, 8));
+}
+
 void draw_locks(Draw& draw, const SimulationOptions& options, Shape& shape) {
   const bool alone = options.workload == Workload::locks || options.workload == Workload::backups;
   if (!alone && (options.workload != Workload::mixed || !draw.permille(Place::lock_clients, 300, 1))) return;
@@ -266,6 +274,7 @@ void draw_locks(Draw& draw, const SimulationOptions& options, Shape& shape) {
   log::LogOptions& log = shape.node.group.log;
   // Windows that bite in this workload's partition. Others hold fewer sessions than are kept.
   draw_windows(draw, alone ? 2 : 8, log);
+  if (alone) draw_session_runs(draw, log.sessions);
   if (alone && draw.dimension(Place::session_expiry)) {
     log.sessions.session_expiry = draw.log_range(Place::session_expiry, 100, 10000) * 1'000'000;
   }
@@ -274,6 +283,7 @@ void draw_locks(Draw& draw, const SimulationOptions& options, Shape& shape) {
 // Fewer sessions than there are clients would leave none of them one that lasts for a call.
 void draw_client_windows(Draw& draw, std::uint32_t clients, log::LogOptions& log) {
   draw_windows(draw, clients + 1, log);
+  draw_session_runs(draw, log.sessions);
   if (draw.dimension(Place::session_expiry)) {
     log.sessions.session_expiry = draw.log_range(Place::session_expiry, 100, 10000) * 1'000'000;
   }

@@ -9,6 +9,7 @@
 #include "harness/simulation/rpc_machine.h"
 #include "harness/simulation/stopping.h"
 #include "harness/simulation/workloads/bank_operation.h"
+#include "io/wire/limits.h"
 
 namespace reel::harness {
 namespace {
@@ -28,6 +29,9 @@ constexpr io::Duration kHandoverShows = io::seconds(1);
 
 // Of the runs of that strategy; the others are what they would be without it.
 constexpr std::uint32_t kPrioritiesPermille = 500;
+
+// Of any nodes. A status costs about as much as one of them.
+constexpr std::uint64_t kStepsPerStatus = 256;
 
 // Keys the seed of a world whose shape has another one (Cuts::respin).
 constexpr std::uint64_t kRespin = 0x7265'7370'696e;
@@ -272,6 +276,23 @@ void Simulation::on_step(const node::Node& node, const io::Now&, const node::Eve
   }
   situations_->on_step(node, world().time());
   if (!node.findings().newest_first().empty()) found_damage(node);
+  if (++steps_ % kStepsPerStatus == 0) judge_status(node);
+}
+
+// An operator may ask at any moment. Lacking history counts as damage, and may come later without any fault of a disk; but an alarm
+// that stays when all is well is a false one.
+void Simulation::judge_status(const node::Node& node) {
+  const ClientReply reply = node.status();
+  const auto& status = std::get<StatusResult>(reply);
+  const auto complain = [&](const std::string& text) {
+    oracles().complain("status", "the status of node " + std::to_string(status.node.value) + text);
+  };
+  if (const auto verdict = wire::check(reply); !verdict)
+    return complain(" cannot be sent: " + std::string(verdict.error()));
+  if (!settled_ || status.health.disk != DiskCondition::damaged || core_.size() < voters_.size()) return;
+  const auto was_struck = [this](NodeId id) { return explains_damage(world().disk(id)); };
+  if (!something_was_destroyed() && std::ranges::none_of(voters_, was_struck))
+    complain(" tells of damage when all is well: " + status.disk);
 }
 
 // A node that damages its own files heals them from the others, and no client sees it; until all of them lose their power at once.
@@ -441,6 +462,9 @@ bool Simulation::over() const {
 
 void Simulation::judge() {
   oracles().finish(settled_ ? std::span<const NodeId>(core_) : std::span<const NodeId>());
+  for (const NodeId id : core_) {
+    if (settled_) judge_status(driver(id)->node());
+  }
   if (!log_memories_.empty()) {
     const LogVerdict verdict = judge_log_histories(log_memories_);
     if (!verdict.legal) oracles().complain("linearizability", verdict.text);

@@ -155,6 +155,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool nobody_needs_the_memory_of(NodeId node) const;
   void judge();
   void judge_transactions();
+  void judge_status(const node::Node& node);
   void found_damage(const node::Node& node);
   void lost_its_state(NodeId node);
   void stopped(NodeId node, const node::Stop& stop);
@@ -244,6 +245,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   BetweenEvents between_events_;
   bool stopped_ = false;                // by between_events_
   bool settled_ = false;                // the core answered everything, and agrees
+  std::uint64_t steps_ = 0;             // of all nodes
   std::uint64_t refused_ = 0;           // of the parcels that a codec refused, those that were told
   std::uint64_t pieced_ = 0;            // likewise, of frames that came in pieces
   io::Instant handed_over_{INT64_MIN};  // a node, to spread the load
