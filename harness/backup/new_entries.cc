@@ -62,6 +62,10 @@ bool NewEntries::is_new(const Bytes& entry) {
 
 // What was asked for is dropped. If that is only what the backup has, or burns, it goes on by id.
 void NewEntries::go_on_at(TxnId kept) {
+  if (entry_ != Index() && kept <= from_ && from_ < end_) {  // only what lay before the first transaction
+    entry_ = Index();
+    return;
+  }
   const bool lacks = kept > end_ && end_ < range_.until;
   if (lacks && (begun_ || range_.promised)) {
     refuse(text_of(group_) + ": the cluster has dropped its history before transaction " +
