@@ -5,7 +5,7 @@
 
 namespace reel::harness {
 
-// No two entries of a log have the same time. All zero: it cannot be read.
+// All zero: it cannot be read.
 [[nodiscard]] inline log::EntryHeader header_of(const Bytes& entry) {
   const auto parsed = log::parse_entry(entry.span());
   return parsed ? parsed->header : log::EntryHeader{};

@@ -60,7 +60,7 @@ Marks ends_of(const BackupDirectory& backup, bool unfinished) {
   return ends;
 }
 
-// Of the sessions in a backup its manifest knows. Others were drawn when it had been made: no log has more entries than microseconds
+// Of the sessions in a backup its manifest knows. For those that were drawn later: no log has more entries than microseconds
 // have passed since it began, or was restored.
 Index opened_max_of(const BackupDirectory& backup) {
   const auto now = std::chrono::duration_cast<std::chrono::microseconds>(
