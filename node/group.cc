@@ -194,7 +194,8 @@ void Group::handle(raft::AppendToLog& effect, Context& context) {
     lsn = context.journal.append(id_, entry.identity, body);
     remember(entry.identity.index, std::move(body));
   }
-  appends_.push_back({effect.ticket, lsn});
+  appends_.push_back(
+      {effect.ticket, lsn, effect.entries.empty() ? Index() : effect.entries.back().identity.index});
 }
 
 void Group::handle(raft::SaveHardState& effect, Context& context) {
@@ -340,8 +341,11 @@ bool Group::collect_durability(Context& context) {
   bool any = false;
   while (!appends_.empty() && appends_.front().number <= context.journal.durable()) {
     append_durable_ = appends_.front().ticket;
+    const Index last = appends_.front().last;
     appends_.pop_front();
     run(raft::AppendDurable{append_durable_}, context);
+    // The core does not count a write that a later leader's has overtaken. Its acknowledgement leaves all the same, and is true.
+    if (last > core_.durable_index()) note(NoteDurable{id_, last}, context);
     any = true;
   }
   if (!repairs_.empty()) any |= collect_repairs(context);

@@ -310,6 +310,7 @@ class Group {
   struct Durability {
     Ticket ticket;
     Number number;
+    Index last{};  // of an append: as far as what it writes is in the log still
   };
   // The last entry that a peer has acknowledged to the leader of `term`, and in which of its lives.
   struct Acknowledged {

@@ -46,6 +46,8 @@ void Group::remember(Index index, journal::Body body) {
 }
 
 void Group::forget_from(Index index) {
+  const Index kept = index == Index() ? index : index - 1;
+  for (Durability<Lsn>& append : appends_) append.last = std::min(append.last, kept);
   while (!tail_.empty() && tail_first_ + (tail_.size() - 1) >= index) {
     tail_bytes_ -= tail_.back().whole().size();
     tail_.pop_back();
