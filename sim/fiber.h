@@ -36,7 +36,6 @@ class Fiber {
   // exception is in flight already, returns at once.
   void yield();
   bool ended() const { return ended_; }
-  bool unwinding() const { return unwinding_; }
 
  private:
   // Leaves the body when the fiber is destroyed. Deliberately no std::exception.

@@ -89,7 +89,6 @@ class RealDisk final : public io::Disk, private Flusher {
   bool uses_uring() const { return uses_uring_; }
   const DiskCounters& counters() const { return counters_; }
   std::uint64_t submissions() const { return engine_->submissions(); }
-  std::size_t requests_in_flight() const { return live_.size(); }
 
  private:
   struct Operation;

@@ -342,8 +342,6 @@ void RpcNetwork::set_peer(NodeId peer, const std::string& address) {
   links_[peer] = std::make_unique<Link>(*this, peer, address);
 }
 
-void RpcNetwork::remove_peer(NodeId peer) { links_.erase(peer); }
-
 void RpcNetwork::send(NodeId to, io::Parcel parcel) {
   const auto found = links_.find(to);
   if (found != links_.end()) return found->second->send(std::move(parcel));

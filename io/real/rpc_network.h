@@ -58,7 +58,6 @@ class RpcNetwork final : public io::Network {
 
   // Connects to the peer and keeps connecting. A new address replaces the connection. Not for `self`.
   void set_peer(NodeId peer, const std::string& address);
-  void remove_peer(NodeId peer);
 
   // A parcel of a PeerBatch travels typed; any other as the bytes of its codec, and arrives as a parcel of
   // Bytes.

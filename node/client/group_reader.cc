@@ -14,11 +14,6 @@ GroupReader::GroupReader(const GroupReaderOptions& options)
 
 // ---- reports
 
-bool GroupReader::has_progress() const {
-  return std::any_of(shares_.begin(), shares_.end(),
-                     [](const auto& entry) { return entry.second.done > entry.second.reported; });
-}
-
 io::Instant GroupReader::report_due() const {
   if (state_ == State::left) return io::kNever;
   io::Instant due = next_report_;

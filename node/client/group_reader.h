@@ -163,7 +163,6 @@ class GroupReader {
   void lose_all(Calls& out);
   void on_error(const CallError& error, const io::Now& now, Calls& out);
   void fall_back(NodeId hint, io::Duration at_least, const io::Now& now);
-  bool has_progress() const;
 
   GroupReaderOptions options_;
   CallTimeout timeout_;  // of reports

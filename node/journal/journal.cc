@@ -63,7 +63,6 @@ class Journal::Impl {
   bool is_pressed(std::uint64_t bytes_max) const {
     return bytes() > bytes_max || waits_for_space_ || lets_go();
   }
-  std::uint64_t bytes_kept_for(GroupId group) const;
   std::optional<Location> find(GroupId group, Index index) const;
   io::FileId begin_read(std::uint64_t file_sequence);
   void end_read(std::uint64_t file_sequence);
@@ -341,17 +340,6 @@ void Journal::Impl::keep_from_first_start(GroupId group, Places& places) {
 std::optional<GroupId> Journal::Impl::pinned_by() const {
   if (kept_.empty() || kept_.begin()->first >= files_[current_].sequence) return std::nullopt;
   return *kept_.begin()->second.begin();
-}
-
-std::uint64_t Journal::Impl::bytes_kept_for(GroupId group) const {
-  const auto it = groups_.find(group);
-  if (it == groups_.end() || it->second.kept_from == 0) return 0;
-  std::uint64_t sum = 0;
-  for (const JournalFile& file : files_) {
-    const bool kept = file.sequence >= it->second.kept_from && file.sequence <= files_[current_].sequence;
-    sum += kept ? file.geometry.file_bytes : 0;
-  }
-  return sum;
 }
 
 std::uint64_t Journal::Impl::first_needed() const {
@@ -832,6 +820,5 @@ void Journal::forget(GroupId group, Index first) { impl_->forget(group, first); 
 Lsn Journal::restart(GroupId group, Index first) { return impl_->restart(group, first); }
 bool Journal::is_pressed(std::uint64_t bytes_max) const { return impl_->is_pressed(bytes_max); }
 std::optional<GroupId> Journal::pinned_by() const { return impl_->pinned_by(); }
-std::uint64_t Journal::bytes_kept_for(GroupId group) const { return impl_->bytes_kept_for(group); }
 
 }  // namespace reel::journal

@@ -296,8 +296,6 @@ class Journal {
   bool is_pressed(std::uint64_t bytes_max) const;
   // Whose entries keep the oldest file: forget() of this one first. nullopt if it takes batches still.
   std::optional<GroupId> pinned_by() const;
-  // Of all files from the one with the group's oldest entry on: what must stay for its sake. 0 if it has none.
-  std::uint64_t bytes_kept_for(GroupId group) const;
 
   // Where an entry lies; nullopt until its record is durable, and outside the log.
   std::optional<Location> find(GroupId group, Index index) const;

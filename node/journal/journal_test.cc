@@ -382,11 +382,9 @@ TEST(Journal, GivesBackWhatNobodyNeeds) {
   Life life = fresh(small_files(0));
   write_up_to_file(life, 4);
   EXPECT_EQ(life.journal->pinned_by(), GroupId(1));
-  EXPECT_EQ(life.journal->bytes_kept_for(GroupId(1)), 4 * kFileBytesMin);
   forget_all_but_last(life, GroupId(1));
   life.settle();
   EXPECT_EQ(life.journal->pinned_by(), GroupId(2));
-  EXPECT_EQ(life.journal->bytes_kept_for(GroupId(1)), kFileBytesMin);
   EXPECT_TRUE(life.disk.image().contains(file_name(1)));
   EXPECT_EQ(life.journal->find(GroupId(1), Index(1)), std::nullopt);
   life.forget(GroupId(2), Index(4));

@@ -80,8 +80,7 @@ class Archive {
   bool recovered() const { return boot_ == Boot::done; }
   // recover() came to nothing: the directory fails, or holds what this node may neither read nor remove. A sentence.
   const std::optional<std::string>& failure() const { return failure_; }
-  bool device_failed() const { return device_failed_; }           // that is why
-  std::uint32_t unfinished_files() const { return unfinished_; }  // that it removed
+  bool device_failed() const { return device_failed_; }  // that is why
 
   // False if the result is not one of its own: then it belongs to a writer.
   bool on_disk(const io::DiskResult& result, node::DiskQueue& out);
@@ -261,7 +260,6 @@ class Archive {
   std::deque<std::pair<FileName, std::uint64_t>> unchecked_;  // and their sizes
   std::set<io::DiskOpId> placing_;                            // successors that a crash left
   std::vector<FileCheck> checks_;                             // running
-  std::uint32_t unfinished_ = 0;
   std::optional<std::string> failure_;
   bool device_failed_ = false;
 

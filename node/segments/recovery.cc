@@ -108,10 +108,9 @@ void Archive::check_more(node::DiskQueue& out) {
 
 void Archive::take(FileCheck& check) {
   const FileCheck::Verdict& verdict = *check.verdict();
+  if (std::holds_alternative<FileCheck::Unfinished>(verdict)) return;  // it was removed
   if (const Seal* seal = std::get_if<Seal>(&verdict)) {
     add(*seal);
-  } else if (std::holds_alternative<FileCheck::Unfinished>(verdict)) {
-    ++unfinished_;
   } else if (const auto* draft = std::get_if<FileCheck::Draft>(&verdict)) {
     drafts_.emplace(check.name(), draft->seal);
   } else if (const auto* half = std::get_if<FileCheck::HalfSealed>(&verdict)) {
