@@ -323,6 +323,7 @@ struct HighWaterResult {
   TxnId high_water;
   Index applied{};     // if it is linearizable: the entry that it is as of
   Index base_index{};  // likewise: as in GroupStatus
+  Index session_index() const { return applied + base_index.value; }
   bool operator==(const HighWaterResult&) const = default;
 };
 
@@ -352,7 +353,7 @@ struct GroupStatus {
   Index last;
   Index commit;
   Index applied;
-  Index base_index;  // of a restored log: added to `applied`, it gives AppendCall::opened
+  Index base_index;  // of a restored log: its sessions count from there
   TxnId high_water;
   std::uint64_t sessions = 0;
   TxnId first_kept;                 // the first transaction that this node can bring
@@ -360,6 +361,8 @@ struct GroupStatus {
   std::string kept_for{};           // who needs what the limits would let go; empty: nobody
   Index lost;                     // the entry that no node can bring, so that nobody leads; 0: there is none
   std::vector<PeerStatus> peers;  // of the leader only
+  // AppendCall::opened of a session that is drawn now.
+  Index session_index() const { return applied + base_index.value; }
   bool operator==(const GroupStatus&) const = default;
 };
 

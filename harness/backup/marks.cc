@@ -68,11 +68,10 @@ Marks MarkReader::round(const std::set<GroupId>& groups) {
 
 MarkReader::Answers MarkReader::ask(const std::set<GroupId>& groups, const CallTo& call,
                                     io::Duration patience) {
-  const std::vector<NodeId>& nodes = calls_.nodes();
   std::map<GroupId, client::Question> open;
   for (const GroupId group : groups) {
     open.emplace(group,
-                 client::Question({.nodes = nodes,
+                 client::Question({.nodes = calls_.nodes(),
                                    .first = leaders_.try_emplace(group, calls_.answering()).first->second,
                                    .body = call(group),
                                    .deadline = now() + patience,
@@ -89,9 +88,7 @@ MarkReader::Answers MarkReader::ask(const std::set<GroupId>& groups, const CallT
       until = std::min(until, question.deadline());
       if (!question.answer()) continue;
       answers.emplace(group, *question.answer());
-      if (*question.answer())
-        leaders_[group] =
-            static_cast<std::size_t>(std::ranges::find(nodes, question.target()) - nodes.begin());
+      if (*question.answer()) leaders_[group] = question.place();
     }
     std::erase_if(open, [](const auto& one) { return one.second.answer().has_value(); });
     if (open.empty()) break;

@@ -72,8 +72,7 @@ void NewEntries::go_on_at(TxnId kept) {
            std::to_string(kept.value) + ", and the backup lacks everything from " +
            std::to_string(end_.value) +
            " on: it cannot go on; one in a new directory would begin where history begins, and has to come "
-           "again "
-           "before retention (`reel admin retention`) overtakes it");
+           "again before retention (`reel admin retention`) overtakes it");
   }
   if (lacks ? kept > range_.until : entry_ == Index() && from_ == end_) {
     refuse(text_of(group_) + ": history went faster than it was copied: run it again, or keep more of it " +

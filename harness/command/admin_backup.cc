@@ -269,7 +269,7 @@ Exit backup(const BackupFlags& flags) {
     PartitionCopy copy(cluster, *before, client.cluster(), group, low_water[group]);
     const TxnId before_it = copy.next();
     const HighWaterResult now = flags.unsafe ? HighWaterResult{} : cluster.high_water(group);
-    manifest.opened_max = std::max(manifest.opened_max, now.applied + now.base_index.value);
+    manifest.opened_max = std::max(manifest.opened_max, now.session_index());
     // What an earlier run copied may be more than survivors know.
     copy.run(flags.unsafe ? std::max(end, before_it) : end, now.applied);
     manifest.copied[group.value - 1] = {copy.first(), copy.next()};

@@ -181,7 +181,13 @@ Exit restore(const RestoreFlags& flags) {
   std::uint64_t transactions = 0;
   Marks firsts;
   for (const auto& [group, end] : ends) {
-    PartitionRestore(cluster, group, source_of(backup, group, end)).run();
+    try {
+      PartitionRestore(cluster, group, source_of(backup, group, end)).run();
+    } catch (const CommandError&) {
+      if (loop.heard_stop_signal())
+        refuse(text_of(group) + ": interrupted; the same command goes on from there");
+      throw;
+    }
     const auto base = base_of(backup, group);
     if (base) firsts[group] = base->next;
     transactions += end - std::max(before[group], base ? base->next : TxnId());

@@ -126,7 +126,7 @@ Prospect look_ahead(real::Loop& loop, RealClient& client, const AppendFlags& fla
   for (const GroupStatus& one : status.groups) {
     if (one.group != group) continue;
     prospect.leader = one.leader;
-    prospect.session.opened = one.applied + one.base_index.value;
+    prospect.session.opened = one.session_index();
   }
   if (flags.session.empty()) {
     prospect.session.id = draw_session();

@@ -92,7 +92,7 @@ Outlooks look_ahead(real::Loop& loop, RealClient& client, const SubmitFlags& fla
       io::milliseconds(static_cast<std::int64_t>(std::max<std::uint64_t>(flags.deadline_ms, 1))),
       "nothing was sent");
   for (const GroupStatus& group : status.groups) {
-    prospects[group.group.value - 1] = {group.applied + group.base_index.value, group.leader};
+    prospects[group.group.value - 1] = {group.session_index(), group.leader};
   }
   return prospects;
 }

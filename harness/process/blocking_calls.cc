@@ -1,6 +1,5 @@
 #include "harness/process/blocking_calls.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "harness/process/refusal.h"
@@ -56,7 +55,7 @@ ClientReply BlockingCalls::insist(const ClientCall& call, io::Duration patience,
     for (const Reply& reply : wait(question.deadline(), who)) tell(question, reply);
   }
   cancel_all();
-  answering_ = static_cast<std::size_t>(std::ranges::find(nodes_, question.target()) - nodes_.begin());
+  answering_ = question.place();
   const client::Answer& answer = *question.answer();
   if (answer) return *answer;
   if (answer.error().code != ErrorCode::deadline_exceeded) return answer.error();

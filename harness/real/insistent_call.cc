@@ -29,13 +29,13 @@ ClientReply insist(real::Loop& loop, RealClient& client, const ClientCall& call,
 
 StatusResult insist_on_status(real::Loop& loop, RealClient& client, GroupId partition, io::Duration patience,
                               const std::string& who) {
-  constexpr kj::Duration kPause =
-      100 * kj::MILLISECONDS;  // a node that has just been started reads its disk first
-  const io::Instant begun = client.ports().clock.now().monotonic;
+  constexpr io::Duration kPause = io::milliseconds(100);  // a node that starts reads its disk first
+  RealCalls calls(loop, client);
+  const io::Instant begun = calls.now().monotonic;
   StatusResult best;
   while (true) {
     for (std::size_t first = 0; first < client.everyone().size(); ++first) {
-      const ClientReply reply = insist(loop, client, StatusCall{}, patience, who, first);
+      const ClientReply reply = calls.insist(StatusCall{}, patience, who, first);
       const auto* status = std::get_if<StatusResult>(&reply);
       if (status == nullptr)
         refuse("the cluster does not say what partitions it has: check the token's rights");
@@ -45,9 +45,9 @@ StatusResult insist_on_status(real::Loop& loop, RealClient& client, GroupId part
       if (status->ready && has) return *status;
       if (!best.ready) best = *status;
     }
-    const bool late = patience.ns > 0 && client.ports().clock.now().monotonic - begun >= patience;
+    const bool late = patience.ns > 0 && calls.now().monotonic - begun >= patience;
     if (best.ready || late) return best;
-    loop.io().provider->getTimer().afterDelay(kPause).wait(loop.wait_scope());
+    calls.sleep(kPause, who);
   }
 }
 

@@ -52,6 +52,8 @@ class Question {
   // An earlier call may have had its effect, whatever the answer to the last one.
   bool repeated() const { return failures_ > 0; }
   NodeId target() const { return options_.nodes[target_]; }
+  // Which of the nodes that is: QuestionOptions::first of the next question.
+  std::size_t place() const { return target_; }
 
  private:
   void turn_to(NodeId hint, const io::Now& now);

@@ -131,7 +131,7 @@ class BackupClient final : public BlockingCalls {
     }
     backup.first = entries.first();
     backup.until = until;
-    backup.opened_max = end.applied + end.base_index.value;
+    backup.opened_max = end.session_index();
   }
 
   void hear_of_dropped(TxnId before) {
