@@ -25,7 +25,8 @@ using Ticket =
     io::Strong<struct TicketTag>;         // names one durable operation of one core in one life; 0 is "none"
 using TxnId = io::Strong<struct TxnTag>;  // per partition 0, 1, 2, … without gaps (design.md §5)
 using Sequence = io::Strong<struct SequenceTag>;  // per session; the first request is 1, 0 is "none"
-// Rises whenever a partition of a reader group changes hands: a fencing token. The first is 1, 0 is "none".
+// Rises whenever a partition of a reader group changes hands: a fencing token. 0 is "none". It goes on rising when the group is removed
+// and begins anew, but not in a cluster that is restored from a backup.
 using Epoch = io::Strong<struct EpochTag>;
 
 // Drawn by the client at random; opened by its first append.

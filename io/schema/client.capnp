@@ -613,7 +613,8 @@ interface Admin {
   # there on the other nodes a moment later. Repeating it is harmless.
 
   removeReaderGroup @2 (name :Text) -> (error :CallError);
-  # Forgets a reader group, its members and its positions. Asked of the leader of partition 0.
+  # Forgets a reader group, its members and its positions. Asked of the leader of partition 0. Members that live join
+  # anew, in higher epochs than they had; if the call is repeated after that, they do so once more.
 
   transfer @3 (partition :UInt32, to :UInt64) -> (error :CallError);
   # Hands the leadership of a partition to the node `to`, another voter. Asked of the partition's leader (else NotLeader with

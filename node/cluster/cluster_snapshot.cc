@@ -14,6 +14,8 @@ using io::load;
 using io::store;
 
 constexpr std::size_t kHeaderBytes = 48;
+constexpr std::size_t kRemovedEpochBytes = 8;
+constexpr std::uint32_t kHasRemovedEpoch = 1u << 31;
 constexpr std::size_t kHeadBytes = 8;  // of a configuration or a reader group
 constexpr std::size_t kHistoryBytes = 32;
 constexpr std::size_t kHistoryBeforeBytes = 8;
@@ -76,6 +78,7 @@ ClusterSaver::ClusterSaver(const ClusterState& state)
 std::uint64_t ClusterSaver::bytes_bound() const {
   std::uint64_t bytes = kHeaderBytes + state_.created_.size() * (kHeadBytes + raft::kConfigurationBytesMax) +
                         state_.histories_.size() * (kHistoryBytes + kHistoryBeforeBytes);
+  if (state_.removed_epoch_ != Epoch()) bytes += kRemovedEpochBytes;
   for (const auto& [name, group] : state_.groups_) {
     bytes += kHeadBytes + name.size() + group.members().size() * kMemberBytes +
              group.shares().size() * kShareBytes;
@@ -110,11 +113,13 @@ void ClusterSaver::write_header(std::vector<std::byte>& out) {
   store(at, state_.partitions_);
   store(at + 4, state_.created_from_);
   store(at + 8, static_cast<std::uint32_t>(state_.created_.size()));
-  store(at + 12, static_cast<std::uint32_t>(state_.groups_.size()));
+  const bool removed = state_.removed_epoch_ != Epoch();
+  store(at + 12, static_cast<std::uint32_t>(state_.groups_.size()) | (removed ? kHasRemovedEpoch : 0));
   store(at + 16, state_.digest_);
   store_limits(at + 24, state_.limits_);
   store(at + 40, static_cast<std::uint32_t>(state_.histories_.size()));
   store(at + 44, state_.forced_at_s_);
+  if (removed) store(add(out, kRemovedEpochBytes), state_.removed_epoch_.value);
   begun_ = true;
 }
 
@@ -173,6 +178,7 @@ void ClusterSaver::write_share(std::vector<std::byte>& out) {
 
 ClusterLoader::Item ClusterLoader::next_item() const {
   if (!begun_) return Item::header;
+  if (removed_epoch_) return Item::removed_epoch;
   if (body_bytes_ > 0) return configurations_ > 0 ? Item::configuration_body : Item::name;
   if (configurations_ > 0) return Item::configuration;
   if (history_before_) return Item::history_before;
@@ -185,6 +191,7 @@ ClusterLoader::Item ClusterLoader::next_item() const {
 std::size_t ClusterLoader::wants() const {
   switch (next_item()) {
     case Item::header: return kHeaderBytes;
+    case Item::removed_epoch: return kRemovedEpochBytes;
     case Item::configuration:
     case Item::group: return kHeadBytes;
     case Item::configuration_body:
@@ -202,6 +209,7 @@ std::string_view ClusterLoader::take(std::span<const std::byte> item) {
   REEL_ASSERT(!item.empty() && item.size() == wants());
   switch (next_item()) {
     case Item::header: return take_header(item.data());
+    case Item::removed_epoch: return take_removed_epoch(item.data());
     case Item::configuration: return take_configuration(item.data());
     case Item::configuration_body: return take_configuration_body(item);
     case Item::history: return take_history(item.data());
@@ -225,6 +233,8 @@ std::string_view ClusterLoader::take_header(const std::byte* at) {
   state_.created_from_ = load<std::uint32_t>(at + 4);
   configurations_ = load<std::uint32_t>(at + 8);
   groups_ = load<std::uint32_t>(at + 12);
+  removed_epoch_ = (groups_ & kHasRemovedEpoch) != 0;
+  groups_ &= ~kHasRemovedEpoch;
   state_.digest_ = load<std::uint64_t>(at + 16);
   state_.limits_ = load_limits(at + 24);
   histories_ = load<std::uint32_t>(at + 40);
@@ -242,6 +252,13 @@ std::string_view ClusterLoader::take_header(const std::byte* at) {
   }
   state_.forced_at_s_ = load<std::uint32_t>(at + 44);
   if (histories_ > partitions) return "state with too many limits of history";
+  return {};
+}
+
+std::string_view ClusterLoader::take_removed_epoch(const std::byte* at) {
+  state_.removed_epoch_ = Epoch(load<std::uint64_t>(at));
+  removed_epoch_ = false;
+  if (state_.removed_epoch_ == Epoch()) return "removed reader group that never had a member";
   return {};
 }
 

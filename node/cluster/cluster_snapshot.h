@@ -5,6 +5,7 @@
 //                  16  u64 digest       24  u64 bytes_max      32  u64 age_max in ns (highest bit: once read)
 //                  40  u32 histories
 //                  44  u32 time in s at which it was forced; 0: never
+//                  48  if the highest bit at 12 is set: u64 highest epoch of removed reader groups, not 0
 //   configurations, by the partitions that began with them, each
 //                   0  u32 last group    4  u32 bytes = n      8  n bytes (raft/configuration_codec.h)
 //   histories by partition, each
@@ -75,6 +76,7 @@ class ClusterLoader {
  private:
   enum class Item : std::uint8_t {
     header,
+    removed_epoch,
     configuration,
     configuration_body,
     history,
@@ -92,6 +94,7 @@ class ClusterLoader {
 
   Item next_item() const;
   std::string_view take_header(const std::byte* at);
+  std::string_view take_removed_epoch(const std::byte* at);
   std::string_view take_configuration(const std::byte* at);
   std::string_view take_configuration_body(std::span<const std::byte> item);
   std::string_view take_history(const std::byte* at);
@@ -106,6 +109,7 @@ class ClusterLoader {
   ClusterState state_;
   bool begun_ = false;
   // Still to come.
+  bool removed_epoch_ = false;
   std::uint32_t configurations_ = 0;
   std::uint32_t histories_ = 0;
   bool history_before_ = false;  // of the last one

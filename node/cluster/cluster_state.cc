@@ -29,7 +29,7 @@ void ReaderGroup::set_partitions(std::uint32_t partitions) {
 
 void ReaderGroup::begin_at(GroupId group, TxnId next) {
   Share& share = shares_.at(group.value - 1);
-  REEL_ASSERT(share.epoch == Epoch());
+  REEL_ASSERT(members_.empty() && share.next == TxnId());
   share.next = next;
 }
 
@@ -225,8 +225,7 @@ void ClusterState::apply(const Report& command) {
   auto it = groups_.find(call.name);
   if (it == groups_.end()) {
     if (call.verb != ReaderGroupCall::Verb::join || !has_room_for_group()) return;
-    it = groups_.try_emplace(call.name).first;
-    it->second.set_partitions(partitions_);
+    it = groups_.try_emplace(call.name, partitions_, removed_epoch_).first;
     for (const auto& [group, history] : histories_) it->second.begin_at(group, history.low_water);
   }
   ReaderGroup& group = it->second;
@@ -263,7 +262,12 @@ void ClusterState::apply(const RevokeShare& command) {
   note(it->second);
 }
 
-void ClusterState::apply(const RemoveReaderGroup& command) { groups_.erase(command.name); }
+void ClusterState::apply(const RemoveReaderGroup& command) {
+  const auto removed = groups_.extract(command.name);
+  if (removed.empty() || command.forgets_epochs) return;
+  for (const ReaderGroup::Share& share : removed.mapped().shares())
+    removed_epoch_ = std::max(removed_epoch_, share.epoch);
+}
 
 void ClusterState::apply(const LimitHistory& command) {
   set_partitions(command.partitions);

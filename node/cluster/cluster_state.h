@@ -17,10 +17,12 @@
 // - An epoch rises by one whenever the owner changes. So of all owners that a partition ever had at most the newest can
 //   report, and it began where the ones before it had come to: nothing is skipped. What was done and not reported is done
 //   again by the next owner.
+// - A new group's epochs lie above those of all that were removed: nobody takes a share of the one for a share of the other.
 // - Without members nobody owns anything; the positions stay.
 // - A mark never falls, and no position is before its partition's mark.
 // - Each group has a share for each partition, and the groups together have no more than there is room for.
-// - Whether commands are harmless when they are repeated: all are, so nobody has to tell copies from originals.
+// - Nobody tells copies of commands from originals. A late removal removes the group that has begun anew since, and late limits
+//   replace newer ones; all other copies are harmless.
 //
 // Bounds: kReaderGroupsMax groups, kReaderGroupMembersMax members each, kReaderSharesMax partitions of all groups together
 // (64 bytes each). What goes beyond is not done; the leader finds that out after applying it.
@@ -53,6 +55,10 @@ class ReaderGroup {
     TxnId next;
     bool operator==(const Share&) const = default;
   };
+
+  ReaderGroup() = default;
+  // Its first owners get the epoch after `last`.
+  ReaderGroup(std::uint32_t partitions, Epoch last) : shares_(partitions, Share{{}, {}, last, {}}) {}
 
   const std::map<MemberId, io::Duration>& members() const { return members_; }  // with their patience
   const std::vector<Share>& shares() const { return shares_; }  // shares()[i] is of group i + 1
@@ -166,6 +172,7 @@ class ClusterState final : public node::BuiltInMachine {
   HistoryLimits limits_;                  // of partitions without their own
   std::map<GroupId, History> histories_;  // none says nothing
   std::map<std::string, ReaderGroup, std::less<>> groups_;
+  Epoch removed_epoch_;  // the highest of all groups that were removed
   std::uint32_t forced_at_s_ = 0;
   std::uint64_t digest_ = 0;
   std::vector<Joined> joined_;

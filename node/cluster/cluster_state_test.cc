@@ -79,6 +79,25 @@ class ClusterStateTest : public testing::Test {
   std::vector<ReaderGroup::Share> before;
 };
 
+TEST_F(ClusterStateTest, EpochsRiseAcrossARemoval) {
+  // A late report for the removed group would move the new one past what it has not read.
+  join(kAnn);
+  apply(RemoveReaderGroup{"g"});
+  join(kAnn);
+  report(kAnn, 1, 1, 500);
+  EXPECT_EQ(share(1).epoch, Epoch(2));
+  EXPECT_EQ(share(1).next, TxnId(0));
+}
+
+TEST_F(ClusterStateTest, RemovalsInOldLogsDoWhatTheyDid) {
+  // The reports behind them name the epochs of that time: a replay would lose the positions.
+  join(kAnn);
+  apply(RemoveReaderGroup{"g", true});
+  join(kAnn);
+  report(kAnn, 1, 1, 500);
+  EXPECT_EQ(share(1).next, TxnId(500));
+}
+
 TEST_F(ClusterStateTest, TheFirstMemberGetsAll) {
   // A partition without an owner would be read by nobody.
   join(kAnn);

@@ -20,10 +20,11 @@ enum class Kind : std::uint16_t {
   report = 2,
   expire = 3,
   revoke = 4,
-  remove = 5,
+  old_remove = 5,
   limits = 6,
   low_water = 7,
-  forced = 8
+  forced = 8,
+  remove = 9
 };
 
 template <class Number>
@@ -123,7 +124,7 @@ Kind write(std::vector<std::byte>& out, const RevokeShare& command) {
 
 Kind write(std::vector<std::byte>& out, const RemoveReaderGroup& command) {
   put_text(out, command.name);
-  return Kind::remove;
+  return command.forgets_epochs ? Kind::old_remove : Kind::remove;
 }
 
 Kind write(std::vector<std::byte>& out, const LimitHistory& command) {
@@ -216,8 +217,9 @@ Command read_revoke(Fields& in) {
   return command;
 }
 
-Command read_remove(Fields& in) {
+Command read_remove(Fields& in, Kind kind) {
   RemoveReaderGroup command;
+  command.forgets_epochs = kind == Kind::old_remove;
   command.name = in.text(in.left());
   in.require(is_reader_group_name(command.name));
   return command;
@@ -264,7 +266,8 @@ std::optional<Command> read(Kind kind, std::span<const std::byte> body) {
     case Kind::report: command = read_report(in); break;
     case Kind::expire: command = read_expire(in); break;
     case Kind::revoke: command = read_revoke(in); break;
-    case Kind::remove: command = read_remove(in); break;
+    case Kind::old_remove:
+    case Kind::remove: command = read_remove(in, kind); break;
     case Kind::limits: command = read_limits(in); break;
     case Kind::low_water: command = read_low_water(in); break;
     case Kind::forced: command = read_forced(in); break;

@@ -9,11 +9,12 @@
 //                   count times: u32 group, u32 flags (1 released), u64 epoch, u64 next; name
 //     3 expire      u64 member high, u64 low, u8 bytes of the name, u8 zero 3, u32 zero; name
 //     4 revoke      u64 epoch, u32 group, u8 bytes of the name, u8 zero 3; name
-//     5 remove      name
+//     5 remove      name; as earlier releases wrote it: its epochs are given out again
 //     6 limits      u32 partitions of the cluster, u32 group (0: all), u64 bytes_max, u64 age_max in ns (highest bit: once
 //                   read); of one group also, unless it is 0: u64 before
 //     7 low water   u32 partitions of the cluster, u32 group, u64 next
 //     8 forced      u32 time in s, not zero, u32 zero
+//     9 remove      name
 //
 // Bounds: kCommandsMax commands an entry, kEntryBytesMax bytes. Parsers take untrusted bytes: they check every bound and
 // never read past the end, and what they accept encodes to the same bytes.
@@ -62,6 +63,7 @@ struct RevokeShare {
 };
 struct RemoveReaderGroup {
   std::string name;
+  bool forgets_epochs = false;  // only in old logs, where the reports behind it count on that
   bool operator==(const RemoveReaderGroup&) const = default;
 };
 // How much history a partition keeps, or, with group 0, each of them, later ones too.

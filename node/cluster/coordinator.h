@@ -4,7 +4,7 @@
 //
 // Invariants
 // - Every call is answered once: when its command is applied, when it turns out to need none, or as "not the leader" when
-//   leadership ends. Repeating any of them is harmless.
+//   leadership ends. Any of them may be repeated (cluster_state.h).
 // - Whatever is answered is applied here, so it is committed. What says nothing new is answered without the log, but only
 //   when the host has confirmed that this node still leads (ReadIndex): a deposed leader would show a member its past.
 // - While this node leads, each member's silence is watched from when it is applied at the latest: one whose only word was a
