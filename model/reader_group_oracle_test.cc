@@ -35,6 +35,34 @@ TEST(ReaderGroupOracle, IsSilentAboutWhatIsRight) {
   EXPECT_EQ(oracle.done_with(kGroup), TxnId(8));
 }
 
+TEST(ReaderGroupOracle, LetsARemovedGroupBeginAnew) {
+  // Work for the removed group could be taken for that of the new one.
+  ReaderGroupOracle oracle = with_ann(10, 8, 5);
+  oracle.removed();
+  EXPECT_EQ(oracle_of(oracle.began(kGroup, Epoch(1), TxnId(2))), "group-epoch");
+  EXPECT_FALSE(oracle.began(kGroup, Epoch(2), TxnId(2)));
+  EXPECT_FALSE(oracle.gained(kBob, kGroup, Epoch(2), TxnId(2)));
+  EXPECT_FALSE(oracle.done(kAnn, kGroup, Epoch(1), TxnId(10)));
+  EXPECT_FALSE(oracle.kept(kAnn, kGroup, Epoch(1), TxnId(8)));
+  EXPECT_EQ(oracle.done_with(kGroup), TxnId(2));
+  EXPECT_EQ(oracle_of(oracle.gained(kAnn, kGroup, Epoch(3), TxnId(8))), "group-skip");
+}
+
+TEST(ReaderGroupOracle, FindsAnOperatorWhoIsToldThePast) {
+  // A backup keeps the positions that it is told.
+  ReaderGroupOracle oracle = with_ann(10, 8, 5);
+  const auto before = oracle.told(kGroup);
+  EXPECT_FALSE(oracle.described(kGroup, before, {Epoch(2), TxnId(8)}));
+  EXPECT_EQ(oracle_of(oracle.described(kGroup, before, {Epoch(2), TxnId(4)})), "group-position");
+  EXPECT_EQ(oracle_of(oracle.described(kGroup, before, {Epoch(1), TxnId(9)})), "group-skip");
+  EXPECT_EQ(oracle_of(oracle.gone(kGroup, before)), "group-removal");
+  oracle.removed();
+  EXPECT_FALSE(oracle.gone(kGroup, before));
+  EXPECT_FALSE(oracle.began(kGroup, Epoch(2), TxnId(0)));
+  EXPECT_FALSE(oracle.gone(kGroup, before));
+  EXPECT_FALSE(oracle.described(kGroup, before, {Epoch(2), TxnId(0)}));
+}
+
 TEST(ReaderGroupOracle, FindsASkippedTransaction) {
   // What nobody did would be lost for good, silently.
   ReaderGroupOracle oracle = with_ann(10, 8, 5);

@@ -1,5 +1,7 @@
 #include "harness/simulation/oracles.h"
 
+#include <map>
+
 #include "harness/simulation/workloads/bank_operation.h"
 #include "node/log/record.h"
 
@@ -37,6 +39,21 @@ model::LockRequest request_of(const log::RecordView& record) {
   for (std::uint32_t i = 0; i < record.read_locks; ++i) request.reads.push_back(record.lock(lock++));
   for (std::uint32_t i = 0; i < record.append_locks; ++i) request.appends.push_back(record.lock(lock++));
   return request;
+}
+
+std::uint64_t digest_of_snapshot(const node::StateMachine& state) {
+  io::Hasher hasher;
+  for (const auto next = state.snapshot(); const auto item = next();) hasher.add(item->span());
+  return hasher.value();
+}
+
+// Of two replicas of one partition; nullptr: nothing.
+const char* what_differs(const node::Group& a, const node::Group& b) {
+  if (digest_of_snapshot(a.state()) != digest_of_snapshot(b.state())) return "sessions or locks";
+  if (a.id() == kClusterGroup &&
+      digest_of_snapshot(a.coordinator()->state()) != digest_of_snapshot(b.coordinator()->state()))
+    return "partitions, limits or reader groups";
+  return nullptr;
 }
 
 }  // namespace
@@ -87,6 +104,7 @@ void Oracles::on_note(NodeId node, Incarnation life, const node::Note& note) {
 }
 
 void Oracles::on_applied(NodeId node, const node::NoteApplied& applied) {
+  if (applied.identity.kind == EntryKind::cluster) return on_commands(applied);
   if (applied.identity.kind != EntryKind::transactions) return;
   model::LogOracle& log = log_of(applied.group);
   if (applied.payload.size() == log::kEntryHeaderBytes) return on_base(node, applied);
@@ -120,6 +138,24 @@ void Oracles::on_base(NodeId node, const node::NoteApplied& applied) {
     feeds_of(applied.group).began(applied.next);
   }
   take(log.began(node, applied.next));
+}
+
+// One by one: the reader group may go and come within one entry.
+void Oracles::on_commands(const node::NoteApplied& applied) {
+  if (applied.identity.index <= cluster_applied_) return;
+  cluster_applied_ = applied.identity.index;
+  const auto commands = cluster::decode(applied.payload.span());
+  if (!commands) return complain("entry-format", "applied commands cannot be parsed");
+  for (const cluster::Command& command : *commands) {
+    const bool was_there = cluster_.find(kReaderGroup) != nullptr;
+    REEL_CHECK(cluster_.apply(cluster::encode({&command, 1})).has_value());
+    const cluster::ReaderGroup* readers = cluster_.find(kReaderGroup);
+    const auto* removal = std::get_if<cluster::RemoveReaderGroup>(&command);
+    if (was_there && removal != nullptr && removal->name == kReaderGroup) reader_group_.removed();
+    if (readers == nullptr || !reader_group_.is_removed()) continue;
+    for (GroupId group(1); group.value <= cluster_.partitions(); ++group)
+      take(reader_group_.began(group, readers->find(group)->epoch, cluster_.low_water(group)));
+  }
 }
 
 void Oracles::keep_for_backups(const node::Node& node, const node::Effects& effects) {
@@ -250,9 +286,33 @@ void Oracles::group_kept(const MemberId& member, GroupId group, Epoch epoch, Txn
   take(reader_group_.kept(member, group, epoch, next));
 }
 
+void Oracles::group_described(model::ReaderGroupOracle::Position before, const ReaderPosition& answer) {
+  take(reader_group_.described(answer.group, before, {answer.epoch, answer.next}));
+}
+
+void Oracles::group_gone(GroupId group, model::ReaderGroupOracle::Position before) {
+  take(reader_group_.gone(group, before));
+}
+
 void Oracles::finish(std::span<const NodeId> core) {
   for (const model::LogOracle& log : logs_) take(log.finish(core));
   take(bank_.finish());
+}
+
+void Oracles::compare_states(std::span<const node::Node* const> nodes) {
+  for (GroupId id(1); id.value <= logs_.size(); ++id) {
+    std::map<Index, const node::Node*> first_at;
+    for (const node::Node* node : nodes) {
+      const node::Group* group = node->group(id);
+      if (group == nullptr) continue;
+      const auto& [applied, first] = *first_at.try_emplace(group->state().applied(), node).first;
+      const char* what = first == node ? nullptr : what_differs(*first->group(id), *group);
+      if (what == nullptr) continue;
+      take(model::violation("state-identity", "nodes ", first->stamp().node, " and ", node->stamp().node,
+                            " have applied group ", id, " up to entry ", applied, ", and differ in their ",
+                            what));
+    }
+  }
 }
 
 void Oracles::complain(const std::string& oracle, const std::string& text) {

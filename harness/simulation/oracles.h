@@ -20,12 +20,15 @@
 #include "model/reader_group_oracle.h"
 #include "model/retry_oracle.h"
 #include "model/state_machine_oracle.h"
+#include "node/cluster/cluster_state.h"
 #include "node/driver.h"
 
 namespace reel::harness {
 
 // The partition of list clients. Locks there are judged by nobody but the checker of their histories.
 inline constexpr GroupId kListGroup{5};
+// The reader group that is judged.
+inline constexpr const char* kReaderGroup = "readers";
 
 struct OracleOptions {
   std::uint32_t partitions = 1;
@@ -71,6 +74,10 @@ class Oracles final : public node::StepObserver {
   void group_done(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
   void group_kept(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
   TxnId group_done_with(GroupId group) const { return reader_group_.done_with(group); }
+  const model::ReaderGroupOracle& reader_group() const { return reader_group_; }
+  // Of its operator.
+  void group_described(model::ReaderGroupOracle::Position before, const ReaderPosition& answer);
+  void group_gone(GroupId group, model::ReaderGroupOracle::Position before);
   // Of partitions' state machines (model/state_machine_oracle.h). One is being saved:
   void saves(GroupId group, const SimulatedMachine& machine);
   // What somebody was told is committed; and the answer to a question that was asked when that was `before`.
@@ -88,6 +95,9 @@ class Oracles final : public node::StepObserver {
   void mark(std::string_view name) { marked_(name); }
   // At the end: everything acknowledged is on every node of the core.
   void finish(std::span<const NodeId> core);
+  // Replicas that have applied the same entries would save the same bytes. Digests do not tell: they are chains over what was applied,
+  // and come back from a snapshot whatever else it has lost. O(all states).
+  void compare_states(std::span<const node::Node* const> nodes);
   // A client's own complaint (a damaged or skipping feed, a refusal that cannot be).
   void complain(const std::string& oracle, const std::string& text);
 
@@ -105,6 +115,7 @@ class Oracles final : public node::StepObserver {
   void on_note(NodeId node, Incarnation life, const node::Note& note);
   void on_applied(NodeId node, const node::NoteApplied& applied);
   void on_base(NodeId node, const node::NoteApplied& applied);
+  void on_commands(const node::NoteApplied& applied);
   void keep_for_backups(const node::Node& node, const node::Effects& effects);
   void on_bank(const log::Transaction& transaction);
   void on_machine(const node::Group& group);
@@ -122,6 +133,8 @@ class Oracles final : public node::StepObserver {
   model::BankOracle bank_;
   std::vector<model::FeedOracle> feeds_;  // likewise
   model::ReaderGroupOracle reader_group_;
+  cluster::ClusterState cluster_;  // only to tell when that group goes and comes
+  Index cluster_applied_;
   model::OverloadOracle overload_;
   std::optional<model::BackupOracle> backups_;
   struct Machine {

@@ -87,6 +87,8 @@ enum class Place : std::uint32_t {
   backup_runs,
   backup_segment,
   session_runs,
+  group_admin,
+  call_limits,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -300,6 +302,16 @@ void draw_bank(Draw& draw, const SimulationOptions& options, Shape& shape) {
   if (alone) draw_client_windows(draw, shape.bank_clients, shape.node.group.log);
 }
 
+// Limits are each node's own: what one leader refuses for good, the one before may have taken. A list client's data is at most 64 bytes.
+void draw_call_limits(Draw& draw, Shape& shape) {
+  if (!draw.dimension(Place::call_limits)) return;
+  for (std::uint64_t node = 0; node < shape.nodes; ++node) {
+    shape.call_limits.push_back(
+        {static_cast<std::uint32_t>(draw.range(Place::call_limits, 16, 64, 2 * node)),
+         static_cast<std::uint32_t>(draw.range(Place::call_limits, 1, 8, 2 * node + 1))});
+  }
+}
+
 void draw_lists(Draw& draw, const SimulationOptions& options, Shape& shape) {
   const bool alone = options.workload == Workload::lists;
   if (!alone && (options.workload != Workload::mixed || !draw.permille(Place::list_clients, 150, 2))) return;
@@ -308,7 +320,9 @@ void draw_lists(Draw& draw, const SimulationOptions& options, Shape& shape) {
       static_cast<std::uint32_t>(draw.range(Place::list_operations, 30, 150)) * options.scale;
   shape.list_keys = static_cast<std::uint32_t>(draw.log_range(Place::list_keys, 1, 16));
   shape.list_outstanding = static_cast<std::uint32_t>(draw.log_range(Place::list_outstanding, 1, 15));
-  if (alone) draw_client_windows(draw, shape.list_clients, shape.node.group.log);
+  if (!alone) return;
+  draw_client_windows(draw, shape.list_clients, shape.node.group.log);
+  draw_call_limits(draw, shape);
 }
 
 void draw_groups(Draw& draw, const SimulationOptions& options, Shape& shape) {
@@ -321,6 +335,9 @@ void draw_groups(Draw& draw, const SimulationOptions& options, Shape& shape) {
   shape.group_patience =
       io::milliseconds(static_cast<std::int64_t>(draw.log_range(Place::group_patience, 200, 3000)));
   shape.group_retention = alone && draw.permille(Place::group_retention, 400);
+  if (draw.permille(Place::group_admin, 300))
+    shape.group_admin_operations =
+        static_cast<std::uint32_t>(draw.range(Place::group_admin, 10, 40, 1)) * options.scale;
   if (options.setting != Setting::calm && shape.group_members > 1 &&
       draw.permille(Place::group_guests, 500)) {
     shape.group_guests =
@@ -462,13 +479,17 @@ void draw_overload(Draw& draw, const SimulationOptions& options, Shape& shape) {
   disk.jitter_mean = disk.jitter_mean * factor;
 }
 
-// Some mixed runs have one workload alone, because it needs its partitions for itself.
-Workload draw_workload(Draw& draw, Workload wanted) {
-  if (wanted != Workload::mixed) return wanted;
-  constexpr std::array<Workload, 4> kWorkloads{Workload::mixed, Workload::backups, Workload::views,
-                                               Workload::machines};
-  constexpr std::array<std::uint32_t, 4> kWeights{89, 3, 4, 4};
-  return kWorkloads[draw.pick(Place::alone, kWeights)];
+// Some mixed runs have one workload alone, because it needs its partitions for itself. Harsh ones also those that are harder alone:
+// only then do sessions expire, nodes differ in their limits, and history go right behind a reader group. They commit too little
+// for the default swarm.
+Workload draw_workload(Draw& draw, const SimulationOptions& wanted) {
+  using enum Workload;
+  if (wanted.workload != mixed) return wanted.workload;
+  constexpr std::array kWorkloads{mixed, locks, bank, lists, groups, backups, views, machines};
+  const std::uint32_t harder = wanted.setting == Setting::harsh ? 4 : 0;
+  const std::array<std::uint32_t, kWorkloads.size()> weights{89 - 4 * harder, harder, harder, harder,
+                                                             harder,          3,      4,      4};
+  return kWorkloads[draw.pick(Place::alone, weights)];
 }
 
 // Timeouts that this network and these disks can keep, or a healthy cluster has no leader for long: being too slow for
@@ -489,7 +510,7 @@ void fit_timeouts(Shape& shape) {
 Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   Draw draw(decisions);
   SimulationOptions options = wanted;
-  options.workload = draw_workload(draw, wanted.workload);
+  options.workload = draw_workload(draw, wanted);
   Shape shape;
   constexpr std::array<std::uint32_t, 8> kWeights{0, 4, 4, 56, 6, 24, 2, 4};
   shape.nodes =

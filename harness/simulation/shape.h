@@ -103,29 +103,37 @@ struct ReaderShape {
   bool looks_up = false;
 };
 
+// What one node takes of a client, in place of node::GroupOptions'.
+struct CallLimits {
+  std::uint32_t transaction_bytes_max = 0;
+  std::uint32_t call_transactions_max = 0;
+};
+
 struct Shape {
   std::uint32_t nodes = 3;
   node::NodeOptions node;
   std::vector<ClientShape> appenders;
   std::vector<ReaderShape> readers;
-  std::uint32_t log_clients = 0;         // whose history is judged for linearizability
-  std::uint32_t log_operations = 0;      // of each
-  std::uint32_t lock_clients = 0;        // that contend for keys
-  std::uint32_t lock_operations = 0;     // of each
-  std::uint32_t lock_keys = 8;           // shared by all of them
-  std::uint32_t bank_clients = 0;        // tellers of the bank
-  std::uint32_t bank_operations = 0;     // of each
-  std::uint32_t bank_accounts = 4;       // shared by all of them; at least 2
-  std::uint32_t bank_outstanding = 4;    // submits of each at once
-  std::uint32_t list_clients = 0;        // whose transactions on lists are judged by their histories
-  std::uint32_t list_operations = 0;     // of each
-  std::uint32_t list_keys = 4;           // shared by all of them
-  std::uint32_t list_outstanding = 4;    // submits of each at once
-  std::uint32_t group_members = 0;       // of one reader group
-  std::uint32_t group_guests = 0;        // among them; one member stays
-  std::uint32_t group_visits = 0;        // of each guest
-  std::uint32_t group_partitions = 0;    // that an operator creates for it
-  std::uint32_t group_transactions = 0;  // to each of those
+  std::uint32_t log_clients = 0;             // whose history is judged for linearizability
+  std::uint32_t log_operations = 0;          // of each
+  std::uint32_t lock_clients = 0;            // that contend for keys
+  std::uint32_t lock_operations = 0;         // of each
+  std::uint32_t lock_keys = 8;               // shared by all of them
+  std::uint32_t bank_clients = 0;            // tellers of the bank
+  std::uint32_t bank_operations = 0;         // of each
+  std::uint32_t bank_accounts = 4;           // shared by all of them; at least 2
+  std::uint32_t bank_outstanding = 4;        // submits of each at once
+  std::uint32_t list_clients = 0;            // whose transactions on lists are judged by their histories
+  std::uint32_t list_operations = 0;         // of each
+  std::uint32_t list_keys = 4;               // shared by all of them
+  std::uint32_t list_outstanding = 4;        // submits of each at once
+  std::vector<CallLimits> call_limits;       // by node; none: all have those of `node`
+  std::uint32_t group_members = 0;           // of one reader group
+  std::uint32_t group_guests = 0;            // among them; one member stays
+  std::uint32_t group_visits = 0;            // of each guest
+  std::uint32_t group_partitions = 0;        // that an operator creates for it
+  std::uint32_t group_transactions = 0;      // to each of those
+  std::uint32_t group_admin_operations = 0;  // of somebody who describes and removes it
   io::Duration group_patience = io::seconds(1);
   bool group_retention = false;        // the operator limits history: others than the group would lose theirs
   std::uint32_t view_clients = 0;      // that keep views of several partitions

@@ -30,7 +30,7 @@ constexpr io::Duration kHandoverShows = io::seconds(1);
 // Of the runs of that strategy; the others are what they would be without it.
 constexpr std::uint32_t kPrioritiesPermille = 500;
 
-// Of any nodes. A status costs about as much as one of them.
+// Of any nodes.
 constexpr std::uint64_t kStepsPerStatus = 256;
 
 // Keys the seed of a world whose shape has another one (Cuts::respin).
@@ -139,6 +139,11 @@ void Simulation::add_nodes() {
     SimulatedNode node;
     node.id = id;
     node.options = shape_.node;
+    if (!shape_.call_limits.empty()) {
+      const CallLimits& limits = shape_.call_limits[id.value - 1];
+      node.options.group.transaction_bytes_max = limits.transaction_bytes_max;
+      node.options.group.call_transactions_max = limits.call_transactions_max;
+    }
     node.groups = groups;
     node.clock_offset = {static_cast<std::int64_t>(
         world().decisions().range(key(Drawn::clock_offset, id), 0, 1'000'000'000'000))};
@@ -465,6 +470,11 @@ void Simulation::judge() {
   for (const NodeId id : core_) {
     if (settled_) judge_status(driver(id)->node());
   }
+  std::vector<const node::Node*> serving;
+  for (const NodeId id : voters_) {
+    if (driver(id) != nullptr && driver(id)->node().ready()) serving.push_back(&driver(id)->node());
+  }
+  oracles().compare_states(serving);
   if (!log_memories_.empty()) {
     const LogVerdict verdict = judge_log_histories(log_memories_);
     if (!verdict.legal) oracles().complain("linearizability", verdict.text);

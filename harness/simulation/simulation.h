@@ -22,6 +22,7 @@
 #include "harness/simulation/traffic.h"
 #include "harness/simulation/workloads/backup_client.h"
 #include "harness/simulation/workloads/bank_client.h"
+#include "harness/simulation/workloads/group_admin_client.h"
 #include "harness/simulation/workloads/group_client.h"
 #include "harness/simulation/workloads/list_client.h"
 #include "harness/simulation/workloads/lock_client.h"
@@ -141,6 +142,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void add_bank_clients();
   void add_list_clients();
   void add_group_clients();
+  void add_group_admin();
   void add_view_clients();
   void add_query_clients();
   void add_backup_client();
@@ -230,6 +232,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<ListMemory>> list_memories_;
   std::vector<NodeId> members_;  // of the reader group
   std::vector<std::unique_ptr<MemberMemory>> member_memories_;
+  GroupAdminMemory group_admin_memory_;
   std::unique_ptr<OperatorMemory> operator_memory_;
   std::vector<std::unique_ptr<ViewMemory>> view_memories_;
   ViewTruth view_truth_;

@@ -15,6 +15,7 @@ void Simulation::add_clients() {
   add_bank_clients();
   add_list_clients();
   add_group_clients();
+  add_group_admin();
   add_view_clients();
   add_query_clients();
   add_backup_client();
@@ -169,6 +170,8 @@ void Simulation::add_list_clients() {
     plan.nodes = nodes_from_anywhere(plan.self);
     plan.operations = static_cast<std::uint32_t>(capped(shape_.list_operations));
     plan.keys = shape_.list_keys;
+    for (const CallLimits& limits : shape_.call_limits)
+      plan.bytes_taken = std::min(plan.bytes_taken, limits.transaction_bytes_max);
     plan.outstanding = shape_.list_outstanding;
     plan.impatient = options_.setting != Setting::calm;
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.list_operations));
@@ -227,6 +230,23 @@ void Simulation::add_group_clients() {
       plan.self,
       [this, plan](io::Ports& ports) {
         return make_operator(ports, plan, *operator_memory_, oracles(), world().decisions());
+      },
+      io::Rights::admin);
+}
+
+void Simulation::add_group_admin() {
+  if (shape_.group_admin_operations == 0) return;
+  GroupAdminPlan plan;
+  plan.self = NodeId(kFirstClient + clients_.size());
+  plan.nodes = voters_;
+  plan.operations = static_cast<std::uint32_t>(capped(shape_.group_admin_operations));
+  plan.partitions = total_;
+  plan.think_mean = shape_.storm / (2 * std::int64_t{shape_.group_admin_operations});
+  if (!takes_part(plan.self)) group_admin_memory_.answered = plan.operations;
+  add_client(
+      plan.self,
+      [this, plan](io::Ports& ports) {
+        return make_group_admin(ports, plan, group_admin_memory_, oracles(), world().decisions());
       },
       io::Rights::admin);
 }

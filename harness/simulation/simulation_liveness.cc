@@ -65,6 +65,7 @@ void Simulation::for_each_asking_client(const Visit& visit) const {
   each_of("a list client", list_memories_, shape_.list_operations);
   each_of("a view client", view_memories_, shape_.view_operations);
   each_of("a query client", query_memories_, shape_.query_operations);
+  visit("the reader group's operator", group_admin_memory_.answered, capped(shape_.group_admin_operations));
   if (backup_memory_)
     visit("the backup client", backup_memory_->steps,
           backup_steps(shape_.backup_generations, shape_.backup_runs));

@@ -16,7 +16,6 @@ namespace {
 
 enum : std::uint32_t { kMemberDraw = 50, kOperatorDraw };
 constexpr io::Duration kWorkMean = io::milliseconds(20);
-constexpr const char* kGroup = "readers";
 
 // ---- a member -----------------------------------------------------------------------------------------------------
 
@@ -86,7 +85,7 @@ class MemberProgram final : public io::Host {
     fails_ = choices_.one_in(4);
     slow_ = by_hand_ && plan_.moves_max > 0 && choices_.one_in(2);
     client::JoinOptions options;
-    options.name = kGroup;
+    options.name = kReaderGroup;
     options.apply = [this](GroupId group, const log::Transaction& transaction) {
       return apply(group, transaction);
     };
@@ -104,7 +103,7 @@ class MemberProgram final : public io::Host {
     options.report_delay = plan_.report_delay;
     options.bytes_total = 4096;
     if (!client_->join(options)) oracles_.complain("group-refused", "a member that has left may not join");
-    member_ = client_->membership(kGroup)->self();
+    member_ = client_->membership(kReaderGroup)->self();
   }
 
   void on_share(const client::ShareChange& change) {
@@ -157,7 +156,7 @@ class MemberProgram final : public io::Host {
       const std::uint64_t left = share.handed - share.done;
       const std::uint64_t piece = choices_.one_in(3) ? 1 + choices_.below(left) : left;
       be_done(group, share, share.done + piece);
-      client_->done(kGroup, group, share.epoch, share.done);
+      client_->done(kReaderGroup, group, share.epoch, share.done);
     }
     io::Duration pause = choices_.pause(kWorkMean);
     if (goes_at_ <= now()) {
@@ -174,11 +173,12 @@ class MemberProgram final : public io::Host {
   }
   // A transaction that it stopped at. What it skips has been handed over, as far as the group is concerned.
   void let_go_on(GroupId group) {
-    if (client_->resume(kGroup, group, client::Verdict::retry)) oracles_.mark("group_reader.share_resumed");
+    if (client_->resume(kReaderGroup, group, client::Verdict::retry))
+      oracles_.mark("group_reader.share_resumed");
   }
   void leave() {
     if (std::exchange(leaving_, true)) return;
-    (void)client_->leave(kGroup, plan_.patience * 2, [this](bool known) {
+    (void)client_->leave(kReaderGroup, plan_.patience * 2, [this](bool known) {
       oracles_.mark(known ? "group_reader.left" : "group_reader.left_without_a_word");
       leaving_ = false;
       join_or_stay_away();
@@ -187,7 +187,7 @@ class MemberProgram final : public io::Host {
 
   void look() {
     memory_.unsettled.clear();
-    const client::Membership* membership = client_->membership(kGroup);
+    const client::Membership* membership = client_->membership(kReaderGroup);
     if (membership == nullptr) return;
     repeats_.tell(membership->repeats(), oracles_);
     for (const client::ShareState& share : membership->shares()) {
@@ -278,7 +278,7 @@ class Operator {
     oracles_.mark("operator.history_is_dropped");
     const TxnId begins(all.error().limit);
     const std::string where = "history begins with transaction " + std::to_string(begins.value);
-    if (begins > oracles_.group_done_with(group)) {
+    if (!oracles_.reader_group().is_removed() && begins > oracles_.group_done_with(group)) {
       return oracles_.complain("retention", where + ", and the reader group has not come so far");
     }
     const auto rest = read(host, group, begins);

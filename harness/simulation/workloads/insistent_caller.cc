@@ -22,6 +22,7 @@ bool InsistentCaller::is_final(ErrorCode code) {
     case ErrorCode::too_large:
     case ErrorCode::truncated:
     case ErrorCode::no_state_machine:
+    case ErrorCode::no_such_reader_group:
     case ErrorCode::no_such_partition: return true;
     default: return false;
   }

@@ -85,7 +85,8 @@ class ListProgram final : public client::Driver {
   };
   struct Order {
     std::vector<Step> steps;
-    bool strict = false;  // write locks wherever they do
+    bool strict = false;    // write locks wherever they do
+    std::size_t bytes = 0;  // of its data
     std::vector<ClientHistory::Attempt> attempts;
   };
 
@@ -182,6 +183,7 @@ client::Prepared ListProgram::execute(Order& order) {
   }
   client::Prepared prepared;
   prepared.data = encode(appends);
+  order.bytes = prepared.data.size();
   for (const auto& [list, uses] : lists) {
     const log::LockKey lock = log::lock_key("list " + std::to_string(list), 1);
     if (uses.appended && order.strict) {
@@ -217,14 +219,15 @@ void ListProgram::on_submitted(const client::SubmitOutcome& outcome) {
       memory_.history.committed(order.attempts.back(), plan_.clock());
       oracles_.acknowledged(kListGroup, outcome.session, {outcome.sequence, 1, outcome.id, outcome.time});
       break;
+    case Kind::failed:
+      if (outcome.error->code != ErrorCode::too_large || order.bytes <= plan_.bytes_taken)
+        oracles_.complain("client-refused", "a submit was refused: " + outcome.error->text);
+      [[fallthrough]];
     case Kind::conflict:
     case Kind::stale:
     case Kind::vetoed:
     case Kind::burned:
       if (!order.attempts.empty()) memory_.history.aborted(order.attempts.back());
-      break;
-    case Kind::failed:
-      oracles_.complain("client-refused", "a submit was refused: " + outcome.error->text);
       break;
     case Kind::unknown: break;
   }

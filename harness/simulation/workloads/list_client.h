@@ -38,9 +38,10 @@ struct ListPlan {
   std::vector<NodeId> nodes;  // the first is asked first
   NodeId self;
   std::uint32_t operations = 0;
-  std::uint32_t keys = 4;         // lists at one time, shared by all clients
-  std::uint32_t outstanding = 4;  // submits at once
-  bool impatient = true;          // some submits have hardly any time, some are cancelled
+  std::uint32_t keys = 4;                            // lists at one time, shared by all clients
+  std::uint32_t outstanding = 4;                     // submits at once
+  bool impatient = true;                             // some submits have hardly any time, some are cancelled
+  std::uint32_t bytes_taken = kTransactionBytesMax;  // of data, by every node
   io::Duration think_mean = io::milliseconds(30);
   std::uint64_t seed = 0;
   client::ReaderOptions reader{};        // how calls are made; the rest is filled in

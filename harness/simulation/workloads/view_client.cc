@@ -33,7 +33,7 @@ enum class Sort : std::uint64_t {
 };
 constexpr std::uint64_t kSorts = 5;
 
-struct Content {
+struct ViewContent {
   std::uint64_t client = 0;
   std::uint64_t life = 0;
   std::uint64_t number = 0;
@@ -41,7 +41,7 @@ struct Content {
 };
 constexpr std::size_t kContentBytes = 32;
 
-std::vector<std::byte> encode(const Content& content) {
+std::vector<std::byte> encode(const ViewContent& content) {
   std::vector<std::byte> data(kContentBytes);
   io::store(data.data(), content.client);
   io::store(data.data() + 8, content.life);
@@ -50,12 +50,12 @@ std::vector<std::byte> encode(const Content& content) {
   return data;
 }
 
-std::optional<Content> parse(std::span<const std::byte> data) {
+std::optional<ViewContent> parse(std::span<const std::byte> data) {
   if (data.size() != kContentBytes) return std::nullopt;
   const auto sort = io::load<std::uint64_t>(data.data() + 24);
   if (sort >= kSorts) return std::nullopt;
-  return Content{io::load<std::uint64_t>(data.data()), io::load<std::uint64_t>(data.data() + 8),
-                 io::load<std::uint64_t>(data.data() + 16), static_cast<Sort>(sort)};
+  return ViewContent{io::load<std::uint64_t>(data.data()), io::load<std::uint64_t>(data.data() + 8),
+                     io::load<std::uint64_t>(data.data() + 16), static_cast<Sort>(sort)};
 }
 
 log::LockKey key_of(std::uint64_t key) { return log::lock_key("view key " + std::to_string(key), 1); }
