@@ -611,8 +611,8 @@ void Submitter::reject(const Sent& sent, const CallError& error, const io::Now& 
     const auto found = requests_.find(id);
     if (found == requests_.end()) continue;
     const bool certain = sent.what == Sent::What::append;  // that this copy was not taken
-    // Limits are each node's own: another may have taken an earlier one.
-    if (certain && error.code == ErrorCode::too_large && found->second.repeated) {
+    // Limits are each node's own: another may have taken a copy, or take one yet.
+    if (certain && error.code == ErrorCode::too_large) {
       found->second.rejection = error;
       give_up(id, Ending::refused, now);
       continue;

@@ -365,17 +365,15 @@ TEST(Submitter, FindsTheOneThatIsMalformed) {
   EXPECT_EQ(bench.only_outcome().kind, Kind::committed);
 }
 
-// What one leader has committed could be called failed, because the next one has a lower limit.
-TEST(Submitter, ResolvesWhatIsTooLargeTheSecondTime) {
+// What one leader has committed could be called failed, because another one has a lower limit.
+TEST(Submitter, ResolvesWhatIsTooLarge) {
   for (const bool commits : {false, true}) {
     Bench bench;
     bench.submit();
     bench.open();
     std::int64_t ms = 1;
-    for (const ErrorCode code : {ErrorCode::not_leader, ErrorCode::too_large}) {
-      const auto sent = bench.pump_on(ms);
-      bench.reply(sent.at(0), error(code), ms);
-    }
+    const auto sent = bench.pump_on(ms);
+    bench.reply(sent.at(0), error(ErrorCode::too_large), ms);
     ASSERT_FALSE(bench.submitter.has_outcomes());
     ResolveResult result;
     if (commits) result.committed = CommittedRun{Sequence(2), 1, TxnId(5), 6};
