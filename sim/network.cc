@@ -21,7 +21,9 @@ constexpr std::uint32_t kDrainsPermille = 750;
 
 // Draw places of Choice::net_codec and net_duplicate beside the link: 0 and 1 are those of whole parcels.
 enum StreamPlace : std::uint32_t { kPieces = 2, kKeepsTail = 3, kCut = 8 };
-enum CopyPlace : std::uint32_t { kCopies = 2, kToWhom = 3 };
+enum CopyPlace : std::uint32_t { kCopies = 2, kToWhom = 3, kCopyIsLate = 4, kCopyDelay = 5 };
+// A late copy outlasts an election.
+constexpr std::uint64_t kCopyDelayMeanNs = 500'000'000;
 constexpr std::uint64_t kPiecesMax = 4;
 // How long a tail waits for more to go with.
 constexpr io::Duration kFlush = io::milliseconds(1);
@@ -241,7 +243,7 @@ io::Parcel Network::through_codec(io::Parcel parcel) {
 }
 
 void Network::transmit(EventKind kind, std::uint32_t from, std::uint32_t to, std::uint64_t a, std::uint64_t b,
-                       io::Parcel parcel) {
+                       io::Parcel parcel, io::Duration held_up) {
   Link& used = link(from, to);
   Decisions& decisions = world_.decisions_;
   const std::uint64_t counter = used.sent++;
@@ -292,7 +294,8 @@ void Network::transmit(EventKind kind, std::uint32_t from, std::uint32_t to, std
     event.b = b;
     event.digest = digest;
     event.parcel = std::move(one);
-    schedule(used, where, slot, counter, duplicate, wait_ns, duplicate ? fault.again : fault.late);
+    schedule(used, where, slot, counter, duplicate, wait_ns,
+             held_up + (duplicate ? fault.again : fault.late));
   };
   if (twice) launch(parcel, false);
   launch(std::move(parcel), twice);
@@ -626,7 +629,8 @@ void Network::call(std::uint32_t from, std::uint32_t to, io::CallId id, io::Parc
   transmit(EventKind::call, from, to, made.serial, world_.life_at(from), std::move(body));
 }
 
-// client.duplicate: another server gets the same request, and whatever it answers, nobody waits for it.
+// client.duplicate: another server gets the same request, and whatever it answers, nobody waits for it. Half of the copies are late:
+// who gets one at once is seldom in charge, and only sends it away.
 void Network::copy_call(std::uint32_t from, std::uint32_t to, const io::Parcel& body) {
   const std::uint64_t counter = link(from, to).sent;
   const std::uint32_t where = place(from, to);
@@ -642,7 +646,10 @@ void Network::copy_call(std::uint32_t from, std::uint32_t to, const io::Parcel& 
   const std::uint64_t which =
       decisions.below({Choice::net_duplicate, where, kToWhom, counter}, others.size());
   world_.counters_.fire(FaultKind::client_duplicate, from);
-  transmit(EventKind::call, from, others[which], ++serial_, world_.life_at(from), body);
+  const bool late = decisions.one_in({Choice::net_duplicate, where, kCopyIsLate, counter}, 2);
+  const std::uint64_t delay_ns =
+      decisions.exponential({Choice::net_duplicate, where, kCopyDelay, counter}, late ? kCopyDelayMeanNs : 0);
+  transmit(EventKind::call, from, others[which], ++serial_, world_.life_at(from), body, span_of(delay_ns));
 }
 
 void Network::cancel(std::uint32_t from, io::CallId id) {

@@ -194,7 +194,7 @@ class Network {
   void connect(std::uint32_t from, std::uint32_t to, Pair& opened);
   void break_connection(std::uint32_t machine, std::uint32_t peer, std::uint64_t epoch);
   void transmit(EventKind kind, std::uint32_t from, std::uint32_t to, std::uint64_t a, std::uint64_t b,
-                io::Parcel parcel);
+                io::Parcel parcel, io::Duration held_up = {});
   void schedule(Link& used, std::uint32_t where, EventSlot slot, std::uint64_t counter, bool duplicate,
                 std::uint64_t wait_ns, io::Duration held_up);
   void stream(std::uint32_t from, std::uint32_t to, std::uint64_t epoch, std::uint64_t counter,

@@ -434,8 +434,11 @@ TEST(Network, ACopiedCallReachesAnotherServerAndIsAnsweredOnce) {
   world.network().faults(2, 0).copy_permille = 500;
   world.run_for(io::milliseconds(400));
   EXPECT_GT(world.counters()[FaultKind::client_duplicate].fired, 100u);
-  EXPECT_NEAR(static_cast<double>(other.count("call")),
-              static_cast<double>(world.counters()[FaultKind::client_duplicate].fired), 3);
+  const std::size_t soon = other.count("call");
+  world.network().faults(2, 0).copy_permille = 0;
+  world.run_for(io::seconds(10));
+  EXPECT_EQ(other.count("call"), world.counters()[FaultKind::client_duplicate].fired);
+  EXPECT_GT(other.count("call"), soon + 30) << "some are late";
   EXPECT_GT(asked.count("call"), 300u);
   EXPECT_LE(heard.count("reply"), asked.count("call")) << "one answer for each call";
   EXPECT_GE(heard.count("reply") + 5, asked.count("call"));
