@@ -480,15 +480,14 @@ void draw_overload(Draw& draw, const SimulationOptions& options, Shape& shape) {
 }
 
 // Some mixed runs have one workload alone, because it needs its partitions for itself. Harsh ones also those that are harder alone:
-// only then do sessions expire, nodes differ in their limits, and history go right behind a reader group. They commit too little
+// only then do sessions expire, nodes differ in their limits, and history go right behind a reader group. All but the last commit too little
 // for the default swarm.
 Workload draw_workload(Draw& draw, const SimulationOptions& wanted) {
   using enum Workload;
   if (wanted.workload != mixed) return wanted.workload;
   constexpr std::array kWorkloads{mixed, locks, bank, lists, groups, backups, views, machines};
   const std::uint32_t harder = wanted.setting == Setting::harsh ? 4 : 0;
-  const std::array<std::uint32_t, kWorkloads.size()> weights{89 - 4 * harder, harder, harder, harder,
-                                                             harder,          3,      4,      4};
+  const std::array weights{89 - 4 * harder, harder, harder, harder, harder, 3u, 4u, 4u};
   return kWorkloads[draw.pick(Place::alone, weights)];
 }
 
