@@ -186,6 +186,7 @@ bool Simulation::backup_needs_the_silent() const {
 // Has it damage in its segments that somebody in the core could mend?
 bool Simulation::history_may_heal(NodeId node, GroupId group) const {
   const std::vector<segments::Damage> damages = driver(node)->node().archive()->damages(group);
+  const TxnId mark = driver(node)->node().group(kClusterGroup)->coordinator()->state().low_water(group);
   for (const segments::Damage& damage : damages) {
     if (damage.file.kind != segments::FileKind::segment) continue;
     if (damage.first == Index()) {
@@ -196,12 +197,17 @@ bool Simulation::history_may_heal(NodeId node, GroupId group) const {
       if (std::ranges::none_of(damages, is_of_content)) return true;
       continue;
     }
-    const bool held = damage.last != Index() && std::any_of(core_.begin(), core_.end(), [&](NodeId other) {
-                        const node::Driver* replica = other == node ? nullptr : driver(other);
-                        if (replica == nullptr || replica->node().archive() == nullptr) return false;
-                        return replica->node().archive()->holds(group, damage.first, damage.last);
-                      });
-    if (held) return true;
+    const auto could_bring = [&](NodeId other) {
+      const node::Driver* replica = other == node ? nullptr : driver(other);
+      const segments::Archive* there = replica == nullptr ? nullptr : replica->node().archive();
+      if (there == nullptr || there->segment(group, 0) == nullptr) return false;
+      // What it has dropped, nobody needs.
+      const segments::Position begin = there->segment(group, 0)->begin;
+      const Index first =
+          begin.next_id <= mark ? std::max(damage.first, begin.entry.index + 1) : damage.first;
+      return first <= damage.last && there->holds(group, first, damage.last);
+    };
+    if (std::ranges::any_of(core_, could_bring)) return true;
   }
   return false;
 }
