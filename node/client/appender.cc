@@ -205,10 +205,12 @@ void Appender::wait_for_room(Chunk& refused, io::Duration retry_after, const io:
     take_back(chunk);
   }
   pipelining_ = false;
+  // The calls of one window are refused together, and that is one failure.
+  const bool is_news = now.monotonic >= resume_at_;
   const io::Duration pause =
-      std::max(retry_after, backoff(options_.backoff_min, options_.backoff_max, failures_, options_.seed));
-  ++failures_;
-  resume_at_ = std::max(resume_at_, now.monotonic + pause);
+      is_news ? backoff(options_.backoff_min, options_.backoff_max, failures_++, options_.seed)
+              : io::Duration();
+  resume_at_ = std::max(resume_at_, now.monotonic + std::max(retry_after, pause));
 }
 
 // Whoever is silent costs a whole timeout: it is asked again when the others have been asked in vain.
