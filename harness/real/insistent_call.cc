@@ -23,8 +23,8 @@ void RealCalls::unblock() {
 }
 
 ClientReply insist(real::Loop& loop, RealClient& client, const ClientCall& call, io::Duration patience,
-                   const std::string& who, std::size_t first) {
-  return RealCalls(loop, client).insist(call, patience, who, first);
+                   const std::string& who) {
+  return RealCalls(loop, client).insist(call, patience, who);
 }
 
 StatusResult insist_on_status(real::Loop& loop, RealClient& client, GroupId partition, io::Duration patience,

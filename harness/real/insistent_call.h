@@ -26,7 +26,7 @@ class RealCalls final : public BlockingCalls {
 
 // BlockingCalls::insist, for a single call.
 [[nodiscard]] ClientReply insist(real::Loop& loop, RealClient& client, const ClientCall& call,
-                                 io::Duration patience, const std::string& who, std::size_t first = 0);
+                                 io::Duration patience, const std::string& who);
 
 // The status of a node that serves, and has this partition (0: any) if any of them has; within `patience`, or else of whoever
 // answers.

@@ -47,14 +47,16 @@ std::uint64_t digest_of_snapshot(const node::StateMachine& state) {
   return hasher.value();
 }
 
-// Of two replicas of one partition; nullptr: nothing.
-const char* what_differs(const node::Group& a, const node::Group& b) {
-  if (digest_of_snapshot(a.state()) != digest_of_snapshot(b.state())) return "sessions or locks";
-  if (a.id() == kClusterGroup &&
-      digest_of_snapshot(a.coordinator()->state()) != digest_of_snapshot(b.coordinator()->state()))
-    return "partitions, limits or reader groups";
-  return nullptr;
-}
+// Digests of what a replica would save.
+struct Saved {
+  Saved(NodeId of, const node::Group& group)
+      : node(of),
+        log(digest_of_snapshot(group.state())),
+        cluster(group.id() == kClusterGroup ? digest_of_snapshot(group.coordinator()->state()) : 0) {}
+  NodeId node;
+  std::uint64_t log;
+  std::uint64_t cluster;
+};
 
 }  // namespace
 
@@ -301,16 +303,17 @@ void Oracles::finish(std::span<const NodeId> core) {
 
 void Oracles::compare_states(std::span<const node::Node* const> nodes) {
   for (GroupId id(1); id.value <= logs_.size(); ++id) {
-    std::map<Index, const node::Node*> first_at;
+    std::map<Index, Saved> first_at;
     for (const node::Node* node : nodes) {
       const node::Group* group = node->group(id);
       if (group == nullptr) continue;
-      const auto& [applied, first] = *first_at.try_emplace(group->state().applied(), node).first;
-      const char* what = first == node ? nullptr : what_differs(*first->group(id), *group);
-      if (what == nullptr) continue;
-      take(model::violation("state-identity", "nodes ", first->stamp().node, " and ", node->stamp().node,
-                            " have applied group ", id, " up to entry ", applied, ", and differ in their ",
-                            what));
+      const Saved saved(node->stamp().node, *group);
+      const auto& [applied, first] = *first_at.try_emplace(group->state().applied(), saved).first;
+      if (saved.log == first.log && saved.cluster == first.cluster) continue;
+      take(model::violation(
+          "state-identity", "nodes ", first.node, " and ", saved.node, " have applied group ", id,
+          " up to entry ", applied, ", and differ in their ",
+          saved.log != first.log ? "sessions or locks" : "partitions, limits or reader groups"));
     }
   }
 }

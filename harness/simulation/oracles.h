@@ -73,7 +73,6 @@ class Oracles final : public node::StepObserver {
   void group_handed(const MemberId& member, GroupId group, Epoch epoch, TxnId id);
   void group_done(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
   void group_kept(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
-  TxnId group_done_with(GroupId group) const { return reader_group_.done_with(group); }
   const model::ReaderGroupOracle& reader_group() const { return reader_group_; }
   // Of its operator.
   void group_described(model::ReaderGroupOracle::Position before, const ReaderPosition& answer);

@@ -181,7 +181,8 @@ void Simulation::add_mischief() {
 std::vector<GroupId> Simulation::spare_histories() const {
   if (shape_.backup_generations > 0) return {GroupId(partitions_)};
   std::vector<GroupId> spare;
-  const bool group_is_to_come = shape_.group_members > 0 && oracles().group_done_with(GroupId(1)) == TxnId();
+  const bool group_is_to_come =
+      shape_.group_members > 0 && oracles().reader_group().done_with(GroupId(1)) == TxnId();
   if (shape_.view_clients > 0 || group_is_to_come) return spare;
   std::set<GroupId> read;
   for (const auto& reader : reader_memories_) read.insert(reader->group);

@@ -22,6 +22,16 @@ bool lacks_in_history(const segments::Archive& archive, GroupId group, Index ent
   });
 }
 
+TxnId low_water_of(const node::Node& node, GroupId group) {
+  return node.group(kClusterGroup)->coordinator()->state().low_water(group);
+}
+
+// nullptr: it is down, or has no segment of the group.
+const segments::Archive* history_of(const node::Driver* replica, GroupId group) {
+  const segments::Archive* archive = replica == nullptr ? nullptr : replica->node().archive();
+  return archive == nullptr || archive->segment(group, 0) == nullptr ? nullptr : archive;
+}
+
 }  // namespace
 
 // As World::run_while, for so long after healing.
@@ -130,7 +140,7 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
       return Laggard{"a reader is behind", {}, reader->group};
   }
   for (std::uint32_t group = 1; group <= total_ && group_is_read_; ++group) {
-    const TxnId next = oracles().group_done_with(GroupId(group));
+    const TxnId next = oracles().reader_group().done_with(GroupId(group));
     if (next < high_water[group - 1] && !is_lost_in_core(GroupId(group), next))
       return Laggard{"the reader group is behind", {}, GroupId(group)};
   }
@@ -175,8 +185,7 @@ bool Simulation::backup_needs_the_silent() const {
   if (!backup_memory_ || first_laggard()) return false;
   const node::Node& node = driver(core_.front())->node();
   for (GroupId group(1); group.value <= total_; ++group) {
-    const TxnId first = node.group(kClusterGroup)->coordinator()->state().low_water(group);
-    for (TxnId id = first; id < node.group(group)->state().next_id(); ++id) {
+    for (TxnId id = low_water_of(node, group); id < node.group(group)->state().next_id(); ++id) {
       if (is_lost_in_core(group, id)) return true;
     }
   }
@@ -186,7 +195,7 @@ bool Simulation::backup_needs_the_silent() const {
 // Has it damage in its segments that somebody in the core could mend?
 bool Simulation::history_may_heal(NodeId node, GroupId group) const {
   const std::vector<segments::Damage> damages = driver(node)->node().archive()->damages(group);
-  const TxnId mark = driver(node)->node().group(kClusterGroup)->coordinator()->state().low_water(group);
+  const TxnId mark = low_water_of(driver(node)->node(), group);
   for (const segments::Damage& damage : damages) {
     if (damage.file.kind != segments::FileKind::segment) continue;
     if (damage.first == Index()) {
@@ -198,9 +207,8 @@ bool Simulation::history_may_heal(NodeId node, GroupId group) const {
       continue;
     }
     const auto could_bring = [&](NodeId other) {
-      const node::Driver* replica = other == node ? nullptr : driver(other);
-      const segments::Archive* there = replica == nullptr ? nullptr : replica->node().archive();
-      if (there == nullptr || there->segment(group, 0) == nullptr) return false;
+      const segments::Archive* there = history_of(driver(other), group);
+      if (other == node || there == nullptr) return false;
       // What it has dropped, nobody needs.
       const segments::Position begin = there->segment(group, 0)->begin;
       const Index first =
@@ -215,7 +223,7 @@ bool Simulation::history_may_heal(NodeId node, GroupId group) const {
 // Does it lack transactions before its first segment, or between its last one and its log, that somebody in the core could bring?
 bool Simulation::history_may_grow(NodeId node, GroupId group) const {
   const node::Node& here = driver(node)->node();
-  const TxnId mark = here.group(kClusterGroup)->coordinator()->state().low_water(group);
+  const TxnId mark = low_water_of(here, group);
   const segments::Summary* oldest = here.archive()->segment(group, 0);
   const segments::Position begin = oldest == nullptr ? segments::Position{} : oldest->begin;
   const segments::Position end = here.archive()->end(group).value_or(segments::Position{});
@@ -223,8 +231,8 @@ bool Simulation::history_may_grow(NodeId node, GroupId group) const {
   const bool lacks_end = end.entry.index < base && mark < here.group(group)->state().first_id();
   if (begin.next_id <= mark && !lacks_end) return false;
   return std::ranges::any_of(core_, [&](NodeId other) {
-    const segments::Archive* there = driver(other) == nullptr ? nullptr : driver(other)->node().archive();
-    if (there == nullptr || there->segment(group, 0) == nullptr) return false;
+    const segments::Archive* there = history_of(driver(other), group);
+    if (there == nullptr) return false;
     const Index first = there->segment(group, 0)->begin.entry.index + 1;
     const auto brings = [&](Index from, Index to) { return from <= to && there->holds(group, from, to); };
     return (begin.next_id > mark && brings(first, begin.entry.index)) ||
@@ -370,7 +378,8 @@ std::string Simulation::reader_positions(GroupId group) const {
   std::string text =
       "; group " + std::to_string(group.value) + " has " + std::to_string(end.value) + " transactions";
   if (group_is_read_)
-    text += ", the reader group is done with " + std::to_string(oracles().group_done_with(group).value);
+    text +=
+        ", the reader group is done with " + std::to_string(oracles().reader_group().done_with(group).value);
   for (const auto& reader : reader_memories_) {
     if (reader->takes_part && reader->group == group)
       text += ", a reader is at " + std::to_string(reader->position.value);

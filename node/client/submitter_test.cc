@@ -367,12 +367,14 @@ TEST(Submitter, FindsTheOneThatIsMalformed) {
 
 // What one leader has committed could be called failed, because another one has a lower limit.
 TEST(Submitter, ResolvesWhatIsTooLarge) {
-  for (const bool commits : {false, true}) {
+  for (const auto& [repeated, commits] :
+       {std::pair{false, false}, {false, true}, {true, false}, {true, true}}) {
     Bench bench;
     bench.submit();
     bench.open();
     std::int64_t ms = 1;
-    const auto sent = bench.pump_on(ms);
+    auto sent = bench.pump_on(ms);
+    if (repeated) sent = bench.pump_on(ms);  // after its timeout
     bench.reply(sent.at(0), error(ErrorCode::too_large), ms);
     ASSERT_FALSE(bench.submitter.has_outcomes());
     ResolveResult result;

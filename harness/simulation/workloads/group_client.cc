@@ -253,7 +253,7 @@ class Operator {
   void think(sim::FiberHost& host) { host.sleep(choices_.pause(plan_.think_mean)); }
 
   void limit_history(sim::FiberHost& host) {
-    if (oracles_.group_done_with(GroupId(1)) == TxnId()) return;  // there may be no reader group yet
+    if (oracles_.reader_group().done_with(GroupId(1)) == TxnId()) return;  // there may be no reader group yet
     RetentionCall call;
     call.limits.emplace().bytes_max = std::uint64_t{1} << choices_.below(16);
     if (choices_.below(2) == 0) call.limits->age_max = io::milliseconds(100);
@@ -278,7 +278,7 @@ class Operator {
     oracles_.mark("operator.history_is_dropped");
     const TxnId begins(all.error().limit);
     const std::string where = "history begins with transaction " + std::to_string(begins.value);
-    if (!oracles_.reader_group().is_removed() && begins > oracles_.group_done_with(group)) {
+    if (!oracles_.reader_group().is_removed() && begins > oracles_.reader_group().done_with(group)) {
       return oracles_.complain("retention", where + ", and the reader group has not come so far");
     }
     const auto rest = read(host, group, begins);
