@@ -4,6 +4,7 @@
 
 #include "node/catch_up.h"
 #include "node/mender.h"
+#include "node/retention.h"
 #include "node/segments/test_shelf.h"
 #include "node/state_reader.h"
 
@@ -511,11 +512,25 @@ journal::TestDisk damaged(const journal::TestDisk& disk, std::uint64_t seed, std
   return journal::TestDisk(image);
 }
 
+void drop_unneeded(Shelf& shelf, const segments::Position& written, TxnId low_water) {
+  for (const segments::FileName& name :
+       unneeded_segments(shelf.archive, kGroup, written.entry.index, low_water))
+    shelf.archive.remove(name, shelf.queue);
+  shelf.settle();
+}
+
 // Up to so many completions of the disk; true if nothing was left to do. `asked`: the entries that the other was asked for.
 bool mend(Shelf& shelf, Shelf& from, const segments::Position& written,
           std::uint64_t completions = UINT64_MAX, TxnId low_water = TxnId(),
           std::vector<Index>* asked = nullptr) {
-  while (const auto what = next_mending(shelf.archive, kGroup, written, low_water)) {
+  std::optional<Mending> rest;
+  while (const auto what = rest ? rest : next_mending(shelf.archive, kGroup, written, low_water)) {
+    if (what->needed_from > TxnId() && what->end &&
+        what->end->next_id <= low_water) {  // nothing of it is kept
+      drop_unneeded(shelf, written, low_water);
+      if (!shelf.archive.free({kGroup, FileKind::segment, what->first})) return false;
+      continue;
+    }
     Mender mender(segments::kTestStamp, kGroup, small_options(), *what);
     shelf.writer = [&](const auto& result, auto& out) { return mender.on_disk(result, out); };
     while (!mender.written() && !mender.failed()) {
@@ -523,13 +538,17 @@ bool mend(Shelf& shelf, Shelf& from, const segments::Position& written,
       }
       if (const auto question = mender.question()) {
         if (asked != nullptr) asked->push_back(question->index);
-        EXPECT_TRUE(mender.take(answer(from, *question, 2), shelf.queue));
+        const bool helped = mender.take(answer(from, *question, 2), shelf.queue);
+        EXPECT_TRUE(helped);
+        if (!helped) return false;
       }
       shelf.disk.take(shelf.queue);
       if (shelf.disk.pending() == 0) continue;
       if (completions-- == 0) return false;
       shelf.finish(0);
     }
+    rest = mender.rest();
+    if (rest) continue;
     EXPECT_FALSE(mender.failed());
     if (mender.failed()) return false;
     shelf.archive.replace(*mender.written(), shelf.queue);
@@ -644,6 +663,55 @@ TEST(Mender, BringsNoFrontThatIsDropped) {
   const segments::Position begin = shelf.archive.segment(kGroup, 0)->begin;
   EXPECT_EQ(begin.next_id, low_water);
   expect_history(shelf, nodes.leader.entries, begin.entry.index + 1);
+}
+
+// Retention has taken the leader's first segment, and what it could of the follower's.
+struct Retained : Damaged {
+  explicit Retained(std::uint64_t seed)
+      : Damaged(seed), begin(leader.shelf.archive.segment(kGroup, 1)->begin) {
+    drop_unneeded(leader.shelf, written, begin.next_id);
+    drop_unneeded(follower.shelf, written, begin.next_id);
+  }
+  segments::Position begin;
+};
+
+// Could the oldest segment stay damaged because others have dropped its front, or a crash leave it beside its rest?
+TEST(Mender, MakesTheRestOfWhatOthersHaveDropped) {
+  std::uint64_t shortened = 0;
+  for (std::uint64_t seed = 0; seed < 30 && !HasFailure(); ++seed) {
+    Retained nodes(seed);
+    const TxnId mark = nodes.begin.next_id;
+    bool done = false;
+    for (std::uint64_t completions = 0; !done && !HasFailure(); ++completions) {
+      SCOPED_TRACE(testing::Message() << "seed " << seed << ", completions " << completions);
+      Shelf first(damaged(nodes.follower.shelf.disk, seed, 20));
+      verify_everything(first);
+      done = mend(first, nodes.leader.shelf, nodes.written, completions, mark);
+      Shelf shelf{journal::TestDisk(first.disk.image())};
+      verify_everything(shelf);
+      ASSERT_TRUE(mend(shelf, nodes.leader.shelf, nodes.written, UINT64_MAX, mark));
+      drop_unneeded(shelf, nodes.written, mark);
+      verify_everything(shelf);
+      EXPECT_TRUE(shelf.archive.damages(kGroup).empty());
+      const segments::Position begin = shelf.archive.segment(kGroup, 0)->begin;
+      EXPECT_LE(begin.next_id, mark);
+      expect_history(shelf, nodes.leader.entries, begin.entry.index + 1);
+      shortened += done && begin != nodes.follower.shelf.archive.segment(kGroup, 0)->begin;
+    }
+  }
+  EXPECT_GE(shortened, 5u);
+}
+
+// Could it leave out what is still kept, because the one who is asked has lost it?
+TEST(Mender, LeavesOutNothingThatIsKept) {
+  Retained nodes(3);
+  Shelf empty;
+  Mender mender(
+      segments::kTestStamp, kGroup, small_options(),
+      {.first = Index(1), .last = nodes.written.entry.index, .needed_from = nodes.begin.next_id - 1});
+  while (mender.step(empty.archive, empty.queue)) empty.settle();
+  EXPECT_FALSE(mender.take(answer(nodes.leader.shelf, mender.question().value(), 2), empty.queue));
+  EXPECT_FALSE(mender.rest());
 }
 
 // Could a file that cannot be opened today give way to the part of it that others have, or get a neighbour in its middle?

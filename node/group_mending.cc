@@ -28,6 +28,11 @@ void Group::mend(Context& context) {
     mend_at_ = now + options_.election_timeout;
     return;
   }
+  if (mender_->failed() && mender_->rest()) {
+    note(NoteMark{"group.mends_the_rest"}, context);
+    mender_.emplace(context.stamp, id_, options_.compactor, Mending(*mender_->rest()));
+    mend_at_ = mend_ask_at_ = now;
+  }
   if (mender_->failed()) {
     note(NoteMark{"group.mending_failed"}, context);
     mend_behind_.in_front = mender_->place(mend_behind_).in_front;  // else the round never ends

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "io/ports/assert.h"
+#include "node/retention.h"
 
 namespace reel::node {
 namespace {
@@ -33,13 +34,14 @@ struct MendingSearch {
   const segments::Archive& archive;
   GroupId group;
   Position written;
+  TxnId low_water;
   std::uint64_t draw;
   std::vector<segments::Summary> files = archive.files(group, FileKind::segment);
   std::vector<segments::Damage> damages = archive.damages(group);
 
   std::optional<Mending> damage(Index behind) const;
   std::optional<Mending> end(Index behind) const;
-  std::optional<Mending> front(Index behind, TxnId low_water) const;
+  std::optional<Mending> front(Index behind) const;
   std::optional<Mending> lacking(Index first, Index last, Index behind) const;
 };
 
@@ -51,6 +53,7 @@ std::optional<Mending> MendingSearch::damage(Index behind) const {
       const Index last = each.last.value > 0 ? each.last : written.entry.index;
       if (auto what = lacking(each.first, last, behind)) return what;
     } else if (each.file.index > behind) {
+      if (old + 1 != files.end() && is_superseded(*old, old[1], low_water)) continue;
       return Mending{old->begin.entry.index + 1, old->end.entry.index, old->begin, old->end, bound_of(*old)};
     }
   }
@@ -62,7 +65,7 @@ std::optional<Mending> MendingSearch::end(Index behind) const {
   return lacking(held + 1, written.entry.index, behind);
 }
 
-std::optional<Mending> MendingSearch::front(Index behind, TxnId low_water) const {
+std::optional<Mending> MendingSearch::front(Index behind) const {
   if (files.empty() || files.front().begin.next_id <= low_water) return std::nullopt;
   auto what = lacking(Index(1), files.front().begin.entry.index, behind);
   if (!what) return std::nullopt;
@@ -93,10 +96,13 @@ std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index beh
 std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group, const Position& written,
                                     TxnId low_water, MendingPlace behind, std::uint64_t draw) {
   if (archive.replacing(group)) return std::nullopt;
-  const MendingSearch search{archive, group, written, draw};
-  if (auto what = search.damage(behind.entry)) return what;
+  const MendingSearch search{archive, group, written, low_water, draw};
+  if (auto what = search.damage(behind.entry)) {
+    if (!what->is_gap) what->needed_from = low_water;
+    return what;
+  }
   if (auto what = search.end(behind.entry)) return what;
-  return search.front(behind.in_front, low_water);
+  return search.front(behind.in_front);
 }
 
 Mender::Mender(const journal::Stamp& stamp, GroupId group, const CompactorOptions& options,
@@ -128,6 +134,11 @@ bool Mender::step(segments::Archive& archive, DiskQueue& out) {
     raw_bytes_ += segments::decode_block_head(block->span().first(segments::kBlockHeadBytes))->raw_bytes;
     end_if_full(out);
     return true;
+  }
+  if (block && file_ && raw_bytes_ == 0) {  // a rest begins within a block
+    const auto head = segments::decode_block_head(block->span().first(segments::kBlockHeadBytes));
+    elsewhere_ = std::min(head->end.entry.index, what_.last);
+    if (take_block(*block, out)) return true;
   }
   const std::vector<segments::Damage> damages = archive.damages(group_);
   const segments::Damage* damage = damage_at(damages, next());
@@ -188,6 +199,7 @@ bool Mender::take_block(const Bytes& block, DiskQueue& out) {
     return false;
   }
   if (head->begin.entry.index >= next()) {
+    if (what_.needed_from) return skip_to(head->begin, out);
     if (!what_.low_water || file_) return false;
     if (head->begin.entry.index >= what_.last) {  // whoever was asked has no more than this node
       give_up(out);
@@ -218,6 +230,17 @@ bool Mender::take_block(const Bytes& block, DiskQueue& out) {
   return true;
 }
 
+// False if what lies before is needed, or nothing lies behind.
+bool Mender::skip_to(const Position& later, DiskQueue& out) {
+  REEL_ASSERT(what_.needed_from && later.entry.index >= next());
+  if (later.next_id > *what_.needed_from || later.entry.index >= what_.last) return false;
+  give_up(out);
+  rest_ = what_;
+  rest_->first = later.entry.index + 1;
+  rest_->begin = later;
+  return true;
+}
+
 // ---- the end
 
 void Mender::end_here(DiskQueue& out) {
@@ -229,6 +252,7 @@ void Mender::end_here(DiskQueue& out) {
 
 void Mender::give_up(DiskQueue& out) {
   REEL_ASSERT(!written());
+  rest_.reset();
   if (!file_) {
     failed_ = true;
   } else if (!failed_ && !file_->failure()) {

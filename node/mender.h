@@ -5,6 +5,9 @@
 // with damage of their own can make it worse. Nothing of what comes is believed: blocks and payloads must hold their checksums,
 // follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
+// Nodes cut their history in different places, so others may have dropped the front of the segment that holds the low-water mark. Then
+// its rest is made anew under a name of its own, and retention removes the old file (is_superseded).
+//
 // Memory: one answer, and what WriterOptions allows to wait for the disk. Cost of a step: one block.
 #pragma once
 
@@ -26,6 +29,8 @@ struct Mending {
   bool is_gap = false;                        // there is no old file, not even a broken one
   // Of the front, which may begin later, where others' history does. Not before this: retention would undo that.
   std::optional<TxnId> low_water{};
+  // Of an old file: the low-water mark. What lies before it is left out if others do not have it any more.
+  std::optional<TxnId> needed_from{};
 };
 // How far a round of mending has come: nobody had these entries, and all before them waits for the next round.
 struct MendingPlace {
@@ -69,11 +74,14 @@ class Mender {
   // Whole and durable: for Archive::replace(). What is larger than a segment should be ends earlier; the rest is a gap then.
   const segments::Seal* written() const { return file_ && file_->done() ? &file_->written() : nullptr; }
   bool failed() const { return failed_; }
+  // If it has failed because another's history begins later: what is to be made instead.
+  const std::optional<Mending>& rest() const { return rest_; }
 
  private:
   Index next() const { return file_ ? file_->end().entry.index + 1 : what_.first; }
   void begin(const segments::Position& at, DiskQueue& out);
   bool take_block(const Bytes& block, DiskQueue& out);
+  bool skip_to(const segments::Position& later, DiskQueue& out);
   void add(const Entry& entry, const segments::Transactions& transactions, DiskQueue& out);
   void end_if_full(DiskQueue& out);
 
@@ -81,6 +89,7 @@ class Mender {
   GroupId group_;
   CompactorOptions options_;
   Mending what_;
+  std::optional<Mending> rest_;
   Index elsewhere_;  // up to here others are asked; 0: this disk has what comes next, as far as is known
   std::uint64_t raw_bytes_ = 0;
   segments::Decompressor decompressor_;

@@ -75,6 +75,10 @@ std::string kept_for(const cluster::ClusterState& cluster, GroupId group, TxnId 
   return first_kept < cluster.low_water(group) ? "recovery" : "";
 }
 
+bool is_superseded(const segments::Summary& segment, const segments::Summary& next, TxnId low_water) {
+  return next.end == segment.end && next.begin.next_id <= low_water;
+}
+
 std::vector<segments::FileName> unneeded_segments(const segments::Archive& archive, GroupId group,
                                                   Index log_begins, TxnId low_water) {
   std::vector<segments::FileName> names;
@@ -82,6 +86,9 @@ std::vector<segments::FileName> unneeded_segments(const segments::Archive& archi
     if (segment->end.next_id > low_water) break;
     names.push_back(segment->name());
   }
+  const segments::Summary* oldest = archive.segment(group, names.size());
+  const segments::Summary* next = archive.segment(group, names.size() + 1);
+  if (next != nullptr && is_superseded(*oldest, *next, low_water)) names.push_back(oldest->name());
   if (!archive.is_damaged(group)) return names;
   // A file without a seal does not say where it ends: the one behind it does.
   Index dropped;

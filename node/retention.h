@@ -64,7 +64,11 @@ struct Beginning {
 [[nodiscard]] std::string kept_for(const cluster::ClusterState& cluster, GroupId group, TxnId wanted,
                                    TxnId first_kept);
 
-// Segments that lie before the mark, the oldest first, and then what is left of damaged ones there.
+// The next one has all of it that is kept: it was made from its rest (mender.h).
+[[nodiscard]] bool is_superseded(const segments::Summary& segment, const segments::Summary& next,
+                                 TxnId low_water);
+
+// Segments that lie before the mark or are superseded, the oldest first, and then what is left of damaged ones there.
 [[nodiscard]] std::vector<segments::FileName> unneeded_segments(const segments::Archive& archive,
                                                                 GroupId group, Index log_begins,
                                                                 TxnId low_water);
