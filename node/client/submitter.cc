@@ -660,6 +660,11 @@ void Submitter::lose(const Sent& sent, NodeId hint, io::Duration at_least, const
   const bool fresh_hint = known != options_.nodes.end() && *known != target();
   target_ = known != options_.nodes.end() ? static_cast<std::size_t>(known - options_.nodes.begin())
                                           : (target_ + 1) % options_.nodes.size();
+  // The calls of one window are refused together, and that is one failure.
+  if (target() == sent.to && now.monotonic < resume_at_) {
+    resume_at_ = std::max(resume_at_, now.monotonic + at_least);
+    return;
+  }
   // The first hint to another node is followed at once; everything else waits longer and longer.
   const io::Duration pause =
       (fresh_hint && failures_ == 0) || REEL_BUGGIFY(options_.rare, "client.retries_at_once",

@@ -365,6 +365,25 @@ TEST(Submitter, FindsTheOneThatIsMalformed) {
   EXPECT_EQ(bench.only_outcome().kind, Kind::committed);
 }
 
+// Each refused call of a window could double the pause, or the last one undo what the node said of waiting.
+TEST(Submitter, TakesARefusedWindowForOneFailure) {
+  for (const std::int64_t wait_ms : {0, 900}) {
+    Bench bench;
+    for (int i = 0; i < 32; ++i) bench.submit();
+    bench.open();
+    std::int64_t ms = 0;
+    const auto sent = bench.pump(ms);
+    ASSERT_EQ(sent.size(), 8u);
+    for (std::size_t i = 0; i < sent.size(); ++i) {
+      CallError overloaded = error(ErrorCode::overloaded);
+      if (i == 1) overloaded.retry_after = io::milliseconds(wait_ms);
+      bench.reply(sent[i], overloaded, ms);
+    }
+    EXPECT_EQ(bench.pump_on(ms).size(), 1u);
+    EXPECT_EQ(io::milliseconds(ms), std::max(io::milliseconds(wait_ms), options().backoff_min));
+  }
+}
+
 // What one leader has committed could be called failed, because another one has a lower limit.
 TEST(Submitter, ResolvesWhatIsTooLarge) {
   for (const auto& [repeated, commits] :
