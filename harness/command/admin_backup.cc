@@ -130,7 +130,9 @@ std::vector<ReaderMark> marks_of(const std::vector<ReaderGroupStatus>& groups) {
   std::vector<ReaderMark> marks;
   for (const ReaderGroupStatus& group : groups) {
     for (const ReaderPosition& position : group.positions) {
-      if (position.next != TxnId()) marks.push_back({group.name, position.group.value - 1, position.next});
+      // At least one: a group that has read nothing yet keeps history from being dropped.
+      if (position.next != TxnId() || position.group == kClusterGroup)
+        marks.push_back({group.name, position.group.value - 1, position.next});
     }
   }
   return marks;

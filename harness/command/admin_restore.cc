@@ -134,7 +134,8 @@ void restore_readers(BackupQuestions& cluster, const BackupDirectory& backup, co
   for (const ReaderMark& mark : backup.manifest ? backup.manifest->readers : std::vector<ReaderMark>()) {
     const GroupId group(mark.partition + 1);
     const auto end = ends.find(group);
-    if (end != ends.end()) marks[mark.group][group] = std::min(mark.next, end->second);
+    Marks& positions = marks[mark.group];  // also if all that it has read is of other partitions
+    if (end != ends.end()) positions[group] = std::min(mark.next, end->second);
   }
   std::string busy;
   for (const auto& [name, positions] : marks) {

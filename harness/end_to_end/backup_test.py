@@ -459,6 +459,17 @@ class Backup(unittest.TestCase):
         self.assertEqual(self.damaged_files(), [])
         self.assertFalse(json.loads((self.backup / "backup.json").read_text())["suspect"])
 
+    def test_a_group_that_has_read_nothing(self):
+        """If it did not come back, retention would drop what it has yet to read."""
+        original = self.cluster("original", nodes=1)
+        original.run("admin", "partition", "create", *original.connect(), "--total", 2)
+        original.run("feed", *original.connect(), "--group", "auditors")
+        original.run("append", *original.connect(), "--partition", 1, input=b"x\n")
+        self.admin(original, "backup", "--partition", 1)
+        restored = self.cluster("restored", number=original.number, nodes=1)
+        self.admin(restored, "restore")
+        self.assertIn(b"auditors", restored.run("admin", "group", "list", *restored.connect()))
+
     def test_a_reader_came_before_the_restore(self):
         """Its group would read everything again, and nobody would be told."""
         original = self.cluster("original", nodes=1)
