@@ -197,15 +197,16 @@ class AppendHost final : public client::Driver {
         loop_(loop),
         flags_(flags),
         locks_(flags, client.cluster()),
-        session_(prospect.session) {
+        session_(prospect.session.id) {
     client::AppenderOptions options;
     options.nodes = client.everyone();
     std::stable_partition(options.nodes.begin(), options.nodes.end(),
                           [&](NodeId node) { return node == prospect.leader; });
     options.group = GroupId(flags.partition + 1);
     options.outstanding_max = flags.outstanding;
-    options.session = session_.id;
-    options.opened = session_.opened;
+    options.session = session_;
+    options.opened = prospect.session.opened;
+    options.is_new = prospect.session.drawn;
     options.first = Sequence(flags.first_sequence);
     options.ordered = !locks_.any_checked();
     options.seed = random_bits();
@@ -244,15 +245,10 @@ class AppendHost final : public client::Driver {
   void on_progress() override {
     if (appender()->failure()) {
       const CallError& failure = *appender()->failure();
-      if (failure.code == ErrorCode::expired && session_.drawn && appender()->untouched()) {
-        session_ = {draw_session(), Index(failure.limit), true};
-        appender()->begin_again(session_.id, session_.opened);
-      } else {
-        error_ = failure.code == ErrorCode::expired
-                     ? expired()
-                     : std::string("the cluster refused (") + name_of(failure.code) + "): " + failure.text;
-        return loop_.stop();
-      }
+      error_ = failure.code == ErrorCode::expired
+                   ? expired()
+                   : std::string("the cluster refused (") + name_of(failure.code) + "): " + failure.text;
+      return loop_.stop();
     }
     feed();
   }
@@ -300,8 +296,8 @@ class AppendHost final : public client::Driver {
   Json json() {
     const double seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started_).count();
     Json object;
-    object["session"] = text_of(session_.id);
-    object["opened"] = session_.opened.value;
+    object["session"] = text_of(session_);
+    object["opened"] = appender()->opened().value;
     object["first_sequence"] = lines_ > 0 ? Json(flags_.first_sequence) : Json();
     object["last_sequence"] = lines_ > 0 ? Json(appender()->last_submitted().value) : Json();
     object["first"] = answered_ > 0 ? Json(first_.value) : Json();
@@ -361,19 +357,19 @@ class AppendHost final : public client::Driver {
   std::uint64_t line_of(Sequence sequence) const { return sequence.value - flags_.first_sequence + 1; }
 
   // By which flags this session is gone on with.
-  std::string session_flags() const {
-    std::string text = "--session " + text_of(session_.id);
-    if (session_.opened.value != 0) text += " --opened " + std::to_string(session_.opened.value);
+  std::string session_flags() {
+    std::string text = "--session " + text_of(session_);
+    if (appender()->opened().value != 0) text += " --opened " + std::to_string(appender()->opened().value);
     return text;
   }
 
   std::string expired() {
-    return "session " + text_of(session_.id) + " has expired: the outcome of sequences " +
+    return "session " + text_of(session_) + " has expired: the outcome of sequences " +
            std::to_string(appender()->first_unanswered().value) + ".." +
            std::to_string(appender()->last_submitted().value) +
            " is unknown and forgotten; look for them with `reel feed`, and append what is missing in a new "
            "session" +
-           (session_.opened.value != 0
+           (appender()->opened().value != 0
                 ? std::string()
                 : ". If nobody has used this one yet, begin it with --opened " +
                       std::to_string(appender()->failure()->limit) + ", and keep that with it");
@@ -386,9 +382,8 @@ class AppendHost final : public client::Driver {
         hindrance->limit >= flags_.first_sequence) {
       return false;
     }
-    error_ = "session " + text_of(session_.id) + " goes on with sequence " +
-             std::to_string(hindrance->limit) + ", not with " + std::to_string(flags_.first_sequence) +
-             ": correct --first-sequence";
+    error_ = "session " + text_of(session_) + " goes on with sequence " + std::to_string(hindrance->limit) +
+             ", not with " + std::to_string(flags_.first_sequence) + ": correct --first-sequence";
     return true;
   }
 
@@ -501,7 +496,7 @@ class AppendHost final : public client::Driver {
   real::Loop& loop_;
   AppendFlags flags_;
   Locks locks_;
-  Session session_;
+  SessionId session_;
   std::unique_ptr<InputReader> reader_;
   std::deque<Block> blocks_;
   std::string pending_;

@@ -89,6 +89,7 @@ enum class Place : std::uint32_t {
   session_runs,
   group_admin,
   call_limits,
+  streams,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -280,6 +281,12 @@ void draw_locks(Draw& draw, const SimulationOptions& options, Shape& shape) {
   if (alone && draw.dimension(Place::session_expiry)) {
     log.sessions.session_expiry = draw.log_range(Place::session_expiry, 100, 10000) * 1'000'000;
   }
+}
+
+void draw_streams(Draw& draw, const SimulationOptions& options, Shape& shape) {
+  if (options.workload != Workload::locks || !draw.dimension(Place::streams)) return;
+  shape.stream_clients = static_cast<std::uint32_t>(draw.range(Place::streams, 1, 3));
+  shape.streams = static_cast<std::uint32_t>(draw.range(Place::streams, 10, 60, 1)) * options.scale;
 }
 
 // Fewer sessions than there are clients would leave none of them one that lasts for a call.
@@ -532,6 +539,7 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
         static_cast<std::uint32_t>(draw.range(Place::log_operations, 20, 80)) * options.scale;
   }
   draw_locks(draw, options, shape);
+  draw_streams(draw, options, shape);
   draw_bank(draw, options, shape);
   draw_lists(draw, options, shape);
   draw_groups(draw, options, shape);

@@ -119,6 +119,8 @@ struct Shape {
   std::uint32_t lock_clients = 0;            // that contend for keys
   std::uint32_t lock_operations = 0;         // of each
   std::uint32_t lock_keys = 8;               // shared by all of them
+  std::uint32_t stream_clients = 0;          // that append among them, each time in a new session
+  std::uint32_t streams = 0;                 // of each
   std::uint32_t bank_clients = 0;            // tellers of the bank
   std::uint32_t bank_operations = 0;         // of each
   std::uint32_t bank_accounts = 4;           // shared by all of them; at least 2

@@ -30,6 +30,7 @@
 #include "harness/simulation/workloads/overload_client.h"
 #include "harness/simulation/workloads/programs.h"
 #include "harness/simulation/workloads/query_client.h"
+#include "harness/simulation/workloads/stream_client.h"
 #include "harness/simulation/workloads/view_client.h"
 #include "sim/fault.h"
 #include "sim/ledger.h"
@@ -139,6 +140,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void add_readers();
   void add_log_clients();
   void add_lock_clients();
+  void add_stream_clients();
   void add_bank_clients();
   void add_list_clients();
   void add_group_clients();
@@ -228,6 +230,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<ReaderMemory>> reader_memories_;
   std::vector<std::unique_ptr<LogClientMemory>> log_memories_;
   std::vector<std::unique_ptr<LockClientMemory>> lock_memories_;
+  std::vector<std::unique_ptr<StreamMemory>> stream_memories_;
   std::vector<std::unique_ptr<BankMemory>> bank_memories_;
   std::vector<std::unique_ptr<ListMemory>> list_memories_;
   std::vector<NodeId> members_;  // of the reader group

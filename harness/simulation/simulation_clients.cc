@@ -12,6 +12,7 @@ void Simulation::add_clients() {
   add_readers();
   add_log_clients();
   add_lock_clients();
+  add_stream_clients();
   add_bank_clients();
   add_list_clients();
   add_group_clients();
@@ -132,6 +133,24 @@ void Simulation::add_lock_clients() {
     if (!takes_part(plan.self)) memory.lost = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
       return make_lock_client(ports, plan, memory, oracles(), world().decisions());
+    });
+  }
+}
+
+void Simulation::add_stream_clients() {
+  for (std::uint32_t i = 0; i < shape_.stream_clients; ++i) {
+    StreamPlan plan;
+    plan.self = NodeId(kFirstClient + clients_.size());
+    plan.appender = shape_.appender;
+    plan.appender.nodes = nodes_from_anywhere(plan.self);
+    plan.appender.group = kLockGroup;
+    plan.appender.rare = rare_.of({plan.self.value});
+    plan.streams = static_cast<std::uint32_t>(capped(shape_.streams));
+    plan.think_mean = shape_.storm / (4 * std::int64_t{shape_.streams});
+    StreamMemory& memory = *stream_memories_.emplace_back(std::make_unique<StreamMemory>());
+    if (!takes_part(plan.self)) memory.lost = plan.streams;
+    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+      return make_stream_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
 }

@@ -71,6 +71,7 @@ void Simulation::for_each_asking_client(const Visit& visit) const {
   };
   each_of("a log client", log_memories_, shape_.log_operations);
   each_of("a lock client", lock_memories_, shape_.lock_operations);
+  each_of("a stream client", stream_memories_, shape_.streams);
   each_of("a teller", bank_memories_, shape_.bank_operations);
   each_of("a list client", list_memories_, shape_.list_operations);
   each_of("a view client", view_memories_, shape_.view_operations);

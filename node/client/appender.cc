@@ -65,7 +65,9 @@ void Appender::pump(const io::Now& now, Calls& out) {
   send(chunks_.back(), now, out);
 }
 
-void Appender::send(Chunk& chunk, const io::Now& now, Calls& out) {
+ClientCall Appender::call_of(const Chunk& chunk) const {
+  // As of the oldest index: if any session was ever dropped, that is refused with the newest one.
+  if (options_.is_new) return ResolveCall{options_.group, options_.session, Index(), chunk.first, false};
   AppendCall call;
   call.group = options_.group;
   call.session = options_.session;
@@ -74,10 +76,27 @@ void Appender::send(Chunk& chunk, const io::Now& now, Calls& out) {
   call.count = chunk.count;
   call.ordered = options_.ordered;
   call.block = chunk.block;
+  return call;
+}
+
+// False if this is no answer to a new session's question.
+bool Appender::learn_opened(const ClientReply& reply) {
+  const auto* error = std::get_if<CallError>(&reply);
+  const bool expired = error != nullptr && error->code == ErrorCode::expired;
+  if (!options_.is_new || !(expired || std::holds_alternative<ResolveResult>(reply))) return false;
+  REEL_ASSERT(!pipelining_ && in_flight_ == 1);
+  if (expired) options_.opened = std::max(options_.opened, Index(error->limit));
+  options_.is_new = false;
+  untouched_ = true;
+  failures_ = 0;
+  return true;
+}
+
+void Appender::send(Chunk& chunk, const io::Now& now, Calls& out) {
   const std::uint64_t first = chunk.first.value;
   const bool another = REEL_BUGGIFY(options_.rare, "client.asks_another", first, retries_);
   const NodeId to = another ? options_.nodes[(target_ + 1) % options_.nodes.size()] : target();
-  chunk.call = out.make(to, std::move(call));
+  chunk.call = out.make(to, call_of(chunk));
   const bool early = REEL_BUGGIFY(options_.rare, "client.times_out_early", first, retries_);
   chunk.expires = now.monotonic + timeout_.of(chunk.block.size()) / (early ? 16 : 1);
   ++in_flight_;
@@ -102,8 +121,13 @@ bool Appender::on_reply(io::CallId call, const ClientReply& reply, const io::Now
   Chunk* chunk = find(call);
   if (chunk == nullptr || call.value == 0) return false;
   silent_[target_] = false;
+  if (learn_opened(reply)) {
+    chunk->call = io::CallId(0);
+    --in_flight_;
+    return true;
+  }
   const auto* result = std::get_if<AppendResult>(&reply);
-  if (result == nullptr) {
+  if (result == nullptr || options_.is_new) {
     const auto* error = std::get_if<CallError>(&reply);
     const CallError impossible =
         error_of(ErrorCode::malformed, "the node answered an append with something else: check its version");
@@ -175,14 +199,6 @@ void Appender::on_error(Chunk& chunk, const CallError& error, const io::Now& now
   }
   in_flight_ = 0;
   failure_ = error;
-}
-
-void Appender::begin_again(const SessionId& session, Index opened) {
-  REEL_ASSERT(failure_ && failure_->code == ErrorCode::expired && untouched_);
-  options_.session = session;
-  options_.opened = opened;
-  failure_.reset();
-  failures_ = 0;
 }
 
 Sequence Appender::first_unanswered() const {

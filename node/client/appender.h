@@ -34,6 +34,9 @@ struct AppenderOptions {
   GroupId group{1};
   SessionId session;  // drawn at random by the application
   Index opened;       // AppendCall::opened
+  // Nothing was ever sent under the session. `opened` may be too old by the first transaction, so the leader is asked for a newer
+  // one before it, by a call that changes nothing. Afterwards `expired` is final: a copy of a call may have committed.
+  bool is_new = false;
   bool ordered = true;
   Sequence first{1};  // > 1: goes on with a session that was used before, behind its
                       // answered requests; unanswered ones are submitted again, unchanged
@@ -75,8 +78,8 @@ class Appender {
   // it. An answer that did not come, and "not the leader" of a node that may have lost its leadership meanwhile, leave
   // that open.
   bool untouched() const { return untouched_; }
-  // After a failure `expired`, and only while untouched(): goes on in another session, under the same sequences.
-  void begin_again(const SessionId& session, Index opened);
+  // What its calls say, and whoever repeats one of them has to.
+  Index opened() const { return options_.opened; }
   // The newest error that may pass by itself, until something is committed or refused: for reports.
   const std::optional<CallError>& hindrance() const { return hindrance_; }
   // Sequences from here to last_submitted() are not all answered; behind last_submitted() if all are.
@@ -96,6 +99,8 @@ class Appender {
   };
 
   void cut_chunk();
+  ClientCall call_of(const Chunk& chunk) const;
+  bool learn_opened(const ClientReply& reply);
   void send(Chunk& chunk, const io::Now& now, Calls& out);
   // Everything in flight counts as lost; goes on at `hint`, or at the next node after a pause.
   std::size_t next_target() const;

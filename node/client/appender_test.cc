@@ -192,30 +192,38 @@ TEST(Appender, StopsAtAFinalRefusal) {
   EXPECT_EQ(appender.deadline(), io::kNever);
 }
 
-// A partition that dropped a session takes none that knows nothing of it: a client whose calls reached nothing could give
-// up, or could go on under other sequences than those that it has told its user.
-TEST(Appender, BeginsAgainInAnotherSessionWhenNothingWasTaken) {
-  Appender appender(options());
-  Calls calls;
-  AppendResult outcomes;
-  for (int i = 0; i < 4; ++i) appender.submit({});
-  appender.pump(at(0), calls);
-  const OutgoingCall first = calls.calls()[0];
-  calls.calls().clear();
-  appender.on_reply(first.call, error(ErrorCode::expired), at(1), calls, outcomes);
-  ASSERT_TRUE(appender.failure() && appender.untouched());
-  appender.begin_again({8, 8}, Index(100));
-  appender.pump(at(1), calls);
-  ASSERT_EQ(calls.calls().size(), 1u);
-  AppendCall again = append_of(first);
-  again.session = {8, 8};
-  again.opened = Index(100);
-  EXPECT_EQ(append_of(calls.calls()[0]), again);
-  EXPECT_EQ(appender.outstanding(), 4u);
-  EXPECT_EQ(appender.first_unanswered(), Sequence(1));
+// A partition that dropped a session takes none that knows nothing of it. A new one could end as unknown because it met a follower
+// first, or say a newer index of what may have committed under the old one.
+TEST(Appender, AsksOnceWhenANewSessionIsOpened) {
+  CallError expired = error(ErrorCode::expired);
+  expired.limit = 100;
+  for (const bool dropped : {false, true}) {
+    AppenderOptions with = options();
+    with.is_new = true;
+    with.opened = Index(5);
+    Appender appender(with);
+    Calls calls;
+    AppendResult outcomes;
+    const auto answer = [&](const ClientReply& reply) {
+      appender.pump(at(0), calls);
+      const std::vector<OutgoingCall> sent = std::exchange(calls.calls(), {});
+      EXPECT_EQ(sent.size(), 1u);
+      EXPECT_TRUE(appender.on_reply(sent.at(0).call, reply, at(0), calls, outcomes));
+      return sent.at(0).body;
+    };
+    for (int i = 0; i < 4; ++i) appender.submit({});
+    const ClientCall question = ResolveCall{GroupId(1), with.session, Index(), Sequence(1), false};
+    EXPECT_EQ(answer(error(ErrorCode::not_leader, 2)), question);
+    EXPECT_EQ(answer(dropped ? ClientReply(expired) : ResolveResult{std::nullopt, true}), question);
+    EXPECT_TRUE(appender.untouched());
+    const AppendCall first = std::get<AppendCall>(answer(expired));
+    EXPECT_EQ(first.opened, Index(dropped ? 100 : 5));
+    EXPECT_EQ(first.first, Sequence(1));
+    EXPECT_TRUE(appender.failure());
+  }
 }
 
-// A call whose answer was lost may have committed: under another session it would commit twice.
+// A call whose answer was lost may have committed: its user could be told that nothing has.
 TEST(Appender, IsTouchedByWhateverMayHaveReachedTheLog) {
   for (const bool answered : {true, false}) {
     Appender appender(options());
