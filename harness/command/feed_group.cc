@@ -33,6 +33,8 @@ class GroupFeedHost final : public io::Host {
     options.nodes = client.everyone();
     options.entropy.high = random_bits();
     options.entropy.low = random_bits();
+    // That a partition has nothing new is only said when this is over.
+    if (!flags.follow) options.group_reader.wait = kQuiet / 3;
     client_.emplace(ports_, wire::kClientCallCodec, std::move(options));
     client.attach(*this);
   }
