@@ -1,5 +1,7 @@
 #include "harness/simulation/workloads/stream_client.h"
 
+#include <algorithm>
+
 #include "harness/simulation/workloads/client_choices.h"
 #include "io/wire/codec.h"
 #include "node/client/driver.h"
@@ -63,6 +65,9 @@ class StreamProgram final : public client::Driver {
     options_.session = {choices_.bits(), plan_.self.value << 32 | memory_.streams};
     options_.seed = options_.session.high;
     options_.ordered = !choices_.one_in(3);
+    // The command begins with the leader, too: else a dead node would cost each stream a timeout.
+    if (appender() != nullptr)
+      std::ranges::rotate(options_.nodes, std::ranges::find(options_.nodes, appender()->target()));
     open_appender(options_);
     oracles_.session_opened(options_.group, options_.session, options_.ordered);
     bursts_ = 1 + choices_.below(kStreamBurstsMax);
