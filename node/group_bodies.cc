@@ -223,10 +223,21 @@ bool Group::ask_for_bodies(Context& context) {
   if (fetch_at_ > context.now.monotonic) return false;
   fetch_at_ = context.now.monotonic + options_.heartbeat_interval;
   FetchRequest request;
+  FetchReply empty;  // their identities say all
   for (const raft::Fault& fault : core_.faults()) {
-    if (request.wanted.size() == kQuestionsMax) break;
-    const EntryId entry = core_.at(fault.index)->id();
-    if (!is_coming(entry)) request.wanted.push_back(entry);
+    if (request.wanted.size() + empty.entries.size() == kQuestionsMax) break;
+    const EntryIdentity identity = *core_.at(fault.index);
+    if (is_coming(identity.id())) continue;
+    if (identity.size == 0) {
+      empty.entries.push_back({identity, {}});
+    } else {
+      request.wanted.push_back(identity.id());
+    }
+  }
+  if (!empty.entries.empty()) {
+    note(NoteMark{"group.repairs_an_empty_entry"}, context);
+    take_bodies(empty, context);
+    return true;
   }
   const NodeId to = request.wanted.empty() ? NodeId() : whom_to_ask();
   if (to == NodeId()) return false;

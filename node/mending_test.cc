@@ -18,6 +18,17 @@ void rot(TestDisk& disk, const segments::FileName& name, std::uint64_t sector) {
   disk.damage(text_of(name), sector, Bytes::copy_of(bytes));
 }
 
+void rot_bodies(TestDisk& disk) {
+  const std::vector<std::byte> garbage(io::kSectorBytes, std::byte{0x5a});
+  for (const auto& [name, file] : disk.image()) {
+    if (journal::sequence_of(name) == 0) continue;
+    for (const auto& [sector, content] : file.sectors) {
+      if (sector > pair_options().journal.identity_sectors && sector + 1 < file.size / io::kSectorBytes)
+        disk.damage(name, sector, Bytes::copy_of(garbage));
+    }
+  }
+}
+
 class Mending : public testing::Test {
  protected:
   void SetUp() override {
@@ -113,14 +124,7 @@ TEST_F(Mending, ARoundEndsWhenAllIsCertain) {
   ASSERT_TRUE(pair_.until([&] { return rounds() > before; })) << pair_.halted;
   const raft::Core& core = pair_.two.node.group(kGroup)->core();
   const std::uint64_t bodies = core.last_index().value - core.base().index.value;
-  const std::vector<std::byte> garbage(io::kSectorBytes, std::byte{0x5a});
-  for (const auto& [name, file] : pair_.two.disk.image()) {
-    if (journal::sequence_of(name) == 0) continue;
-    for (const auto& [sector, content] : file.sectors) {
-      if (sector > pair_options().journal.identity_sectors && sector + 1 < file.size / io::kSectorBytes)
-        pair_.two.disk.damage(name, sector, Bytes::copy_of(garbage));
-    }
-  }
+  rot_bodies(pair_.two.disk);
   ASSERT_TRUE(pair_.until([&] { return rounds() > before + 1; })) << pair_.halted;
   EXPECT_EQ(pair_.two.marks["group.body_damaged"], bodies);
   expect_whole();
@@ -159,6 +163,18 @@ TEST_F(Mending, WhatTheLogHoldsComesFromThere) {
   ASSERT_TRUE(pair_.until([&] { return pair_.two.marks["group.segment_mended"] > 0; })) << pair_.halted;
   pair_.cut = false;
   expect_whole();
+}
+
+// Each leader begins with one. Could a partition stop for good because no copy is left of nothing?
+TEST(AnEmptyEntry, IsRepairedFromItsIdentity) {
+  Pair pair;
+  pair.leader();
+  pair.cut = true;
+  for (Pair::Replica* replica : {&pair.one, &pair.two}) {
+    rot_bodies(replica->disk);
+    ASSERT_TRUE(pair.until([&] { return replica->marks["group.body_repaired"] > 0; })) << pair.halted;
+    EXPECT_TRUE(replica->node.group(kGroup)->core().faults().empty());
+  }
 }
 
 class MendingFromAnother : public testing::Test {
