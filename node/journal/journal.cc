@@ -603,6 +603,10 @@ void Journal::Impl::pump(node::DiskQueue& out) {
   if (is_to_roll() && !is_last()) roll();
   while (!queue_.empty() && form(out)) {
   }
+  if (current_file() <= let_go_ && current().identities_used == 0) {  // no other batch may come for long
+    mark_due_ = true;
+    mark_synced(out);
+  }
   ask_for_files(out);
   give_back(out);
 }
