@@ -348,7 +348,7 @@ TxnId Group::low_water(const Context& context) const {
   return context.cluster == nullptr ? TxnId() : context.cluster->low_water(id_);
 }
 
-// Also of a mark that never rose: segments without transactions go as soon as anything does.
+// Also of a mark that never rose: earlier releases dropped segments without transactions then.
 bool Group::is_before_low_water(Index entry, const Context& context) const {
   const TxnId mark = low_water(context);
   if (mark < state_.first_id()) return false;

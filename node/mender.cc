@@ -61,6 +61,8 @@ std::optional<Mending> MendingSearch::damage(Index behind) const {
 }
 
 std::optional<Mending> MendingSearch::end(Index behind) const {
+  // Others may have dropped it; and retention drops what is before it here, once a segment follows.
+  if (low_water > TxnId() && written.next_id <= low_water) return std::nullopt;
   const Index held = files.empty() ? Index() : files.back().end.entry.index;
   return lacking(held + 1, written.entry.index, behind);
 }

@@ -83,7 +83,8 @@ std::vector<segments::FileName> unneeded_segments(const segments::Archive& archi
                                                   Index log_begins, TxnId low_water) {
   std::vector<segments::FileName> names;
   for (std::size_t i = 0; const auto* segment = spare_segment(archive, group, log_begins, i); ++i) {
-    if (segment->end.next_id > low_water) break;
+    // Without a mark not even what has no transactions: nothing would tell others, who lack it, that it was dropped.
+    if (low_water == TxnId() || segment->end.next_id > low_water) break;
     names.push_back(segment->name());
   }
   const segments::Summary* oldest = archive.segment(group, names.size());
