@@ -25,6 +25,7 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/rolling_upgrade.cc simulation/rpc_machine.cc simulation/shape.cc replay/shrink.cc
             simulation/simulated_machine.cc simulation/simulated_cluster.cc simulation/simulation.cc
             simulation/simulation_clients.cc simulation/simulation_liveness.cc
+            simulation/simulation_rest.cc simulation/rest_watch.cc
             simulation/situations.cc replay/space_time.cc replay/step_command.cc replay/words.cc
             simulation/stopping.cc replay/time_travel.cc replay/trace_difference.cc replay/trial.cc
             replay/other_worlds.cc replay/culprit.cc simulation/traffic.cc simulation/workloads/backup_client.cc)
@@ -62,6 +63,7 @@ reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads
           replay/trace_difference_test.cc replay/other_worlds_test.cc replay/culprit_test.cc LIBS reel_simulation_commands)
 reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)
 reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc BRUTE_FORCE LIBS reel_messages)
+reel_test(harness_new_entries_test backup/new_entries_test.cc LIBS reel_simulation)
 reel_test(simulated_ports_test conformance/disk_conformance_test.cc conformance/port_contract.cc
                                conformance/simulated_ports_test.cc LIBS reel_sim reel_wire)
 # For users' own tests.

@@ -129,6 +129,8 @@ class Node {
   }
   // Sealed files; nullptr before they are looked at.
   const segments::Archive* archive() const { return archive_ ? &*archive_ : nullptr; }
+  // The sequence of the one that takes the next batch. Requires ready().
+  std::uint64_t journal_file() const { return journal_->current_file(); }
   // Peer batches and calls that were refused as impossible, since boot.
   std::uint64_t refused() const { return refused_; }
 

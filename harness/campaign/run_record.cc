@@ -119,7 +119,8 @@ std::map<Cell, std::uint64_t> cells_of(const Json& counts) {
 const char* name_of(FailureClass kind) { return kClassNames[static_cast<std::size_t>(kind)]; }
 
 FailureClass class_of_oracle(std::string_view oracle) {
-  if (oracle == "liveness" || oracle == "busy-loop" || oracle == "name-taken" || oracle == "retry-storm")
+  if (oracle == "liveness" || oracle == "rest" || oracle == "busy-loop" || oracle == "name-taken" ||
+      oracle == "retry-storm")
     return FailureClass::liveness;
   if (oracle == "replay") return FailureClass::determinism;
   return FailureClass::safety;

@@ -90,6 +90,7 @@ enum class Place : std::uint32_t {
   group_admin,
   call_limits,
   streams,
+  rests,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -498,6 +499,17 @@ Workload draw_workload(Draw& draw, const SimulationOptions& wanted) {
   return kWorkloads[draw.pick(Place::alone, weights)];
 }
 
+// It waits for rounds of the scrubbers, of which a slow one takes minutes.
+bool draw_rest(Draw& draw, const SimulationOptions& options, const node::NodeOptions& node) {
+  const std::uint64_t steps_per_second = node.scrubber.bytes_per_second / node.scrubber.piece_bytes;
+  const std::uint64_t bytes_per_step =
+      std::uint64_t{node.archive.reads_in_flight_max} * node.group.compactor.writer.block_bytes;
+  const bool is_fast =
+      steps_per_second >= 8 && bytes_per_step >= 8192 && node.scrubber.pause <= io::seconds(8);
+  return is_fast && options.mode == Mode::bounded &&
+         draw.permille(Place::rests, options.setting == Setting::harsh ? 400 : 100);
+}
+
 // Timeouts that this network and these disks can keep, or a healthy cluster has no leader for long: being too slow for
 // one's timeouts is the business of net.delay and disk.latency.
 void fit_timeouts(Shape& shape) {
@@ -583,6 +595,7 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   if (options.setting != Setting::calm && draw.permille(Place::buggify, 250)) {
     shape.rare_seed = draw.range(Place::buggify, 1, std::uint64_t{1} << 62, 1);
   }
+  shape.rests = draw_rest(draw, options, shape.node);
   shape.knobs = std::move(draw.knobs);
   return shape;
 }

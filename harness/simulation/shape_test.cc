@@ -100,7 +100,7 @@ TEST(Shape, EverySeedDrawsALegalShape) {
   }
 }
 
-// Who only ever runs the default meets every kind of client.
+// Who only ever runs the default meets every kind of client but those of expiring sessions, and every phase.
 TEST(Shape, DefaultRunsHaveEveryClient) {
   std::map<std::string, int> seen;
   for (std::uint64_t seed = 1; seed <= 400; ++seed) {
@@ -116,6 +116,7 @@ TEST(Shape, DefaultRunsHaveEveryClient) {
     seen["lists"] += shape.list_clients > 0;
     seen["groups"] += shape.group_members > 0;
     seen["views"] += shape.view_clients > 0;
+    seen["a third phase"] += shape.rests;
     seen["machines"] += shape.query_clients > 0;
   }
   for (const auto& [kind, runs] : seen) EXPECT_GE(runs, 4) << kind;

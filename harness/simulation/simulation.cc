@@ -154,7 +154,7 @@ void Simulation::add_nodes() {
     node.boots = [this, id] {
       if (without_disk_.erase(id) == 0) return;
       sim::Disk& disk = world().disk(id);
-      if (belongs_elsewhere(disk)) return;
+      if (belongs_elsewhere(disk) && !faults_->healed()) return;
       disk.replace();
       cluster_->make_disk_anew(id);
     };
@@ -281,6 +281,7 @@ void Simulation::on_step(const node::Node& node, const io::Now&, const node::Eve
     if (std::string_view(mark->name) == "group.no_snapshot_can_be_read") lost_its_state(node.stamp().node);
   }
   situations_->on_step(node, world().time());
+  if (rest_watch_) rest_watch_->on_step(node, effects, world().time());
   if (!node.findings().newest_first().empty()) found_damage(node);
   if (++steps_ % kStepsPerStatus == 0) judge_status(node);
 }
@@ -389,6 +390,10 @@ RunReport Simulation::run() {
   storm();
   if (!over()) heal_and_settle();
   if (!over()) judge();
+  if (!over() && settled_ && shape_.rests) {
+    rest();
+    if (!over()) judge_replicas();
+  }
   RunReport report;
   report.seed = options_.seed;
   report.failure = world().failure();
@@ -466,7 +471,7 @@ bool Simulation::over() const {
   return stopped_ || world().failed() || (stop_at_ && *stop_at_ <= world().time());
 }
 
-void Simulation::judge() {
+void Simulation::judge_replicas() {
   oracles().finish(settled_ ? std::span<const NodeId>(core_) : std::span<const NodeId>());
   for (const NodeId id : core_) {
     if (settled_) judge_status(driver(id)->node());
@@ -476,6 +481,11 @@ void Simulation::judge() {
     if (driver(id) != nullptr && driver(id)->node().ready()) serving.push_back(&driver(id)->node());
   }
   oracles().compare_states(serving);
+  cluster_->check();
+}
+
+void Simulation::judge() {
+  judge_replicas();
   if (!log_memories_.empty()) {
     const LogVerdict verdict = judge_log_histories(log_memories_);
     if (!verdict.legal) oracles().complain("linearizability", verdict.text);

@@ -1,8 +1,9 @@
-// One simulated run: a cluster of the production code in a seeded world, clients, faults, oracles, two phases.
+// One simulated run: a cluster of the production code in a seeded world, clients, faults, oracles.
 //
 // Storm: faults on, clients at work. Then the ledger picks a core, everything in it heals, everything else stays
 // broken for ever, and the core must answer every request and agree within a bound (bounded mode); how many are still to come
 // then, the shape says. At the end the oracles look back at the whole run, and the clients' histories are judged on their own.
+// Some runs then go on until the whole cluster rests (simulation_rest.cc).
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,7 @@
 #include "harness/simulation/mischief.h"
 #include "harness/simulation/moments.h"
 #include "harness/simulation/noticed.h"
+#include "harness/simulation/rest_watch.h"
 #include "harness/simulation/shape.h"
 #include "harness/simulation/simulated_cluster.h"
 #include "harness/simulation/situations.h"
@@ -158,6 +160,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool over() const;  // failed, or as far as it was told to go
   bool nobody_needs_the_memory_of(NodeId node) const;
   void judge();
+  void judge_replicas();
   void judge_transactions();
   void judge_status(const node::Node& node);
   void found_damage(const node::Node& node);
@@ -176,7 +179,11 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   };
   template <class Predicate>
   bool advance_while(const Predicate& keep_going, io::Duration span);
+  void wait(io::Duration span);
   void heal_and_settle();
+  std::vector<NodeId> healed() const;
+  void settle();
+  bool is_left_to_an_operator();
   template <class Visit>
   void for_each_asking_client(const Visit& visit) const;
   bool clients_done() const;
@@ -196,7 +203,12 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool waits_for_the_silent() const;
   bool is_ruled_out_by_core(GroupId group, EntryId entry) const;
   bool is_whole_in_core(GroupId group, EntryId entry) const;
-  bool widen_core(std::vector<NodeId> healed);
+  void widen_core();
+
+  // simulation_rest.cc
+  void rest();
+  bool come_to_rest();
+  std::optional<std::string> first_unrest();
 
   SimulationOptions options_;
   Between between_;
@@ -210,6 +222,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<sim::Priorities> priorities_;  // nullptr: no node lives behind the others
   std::unique_ptr<Noticed> noticed_;
   std::unique_ptr<Situations> situations_;
+  std::optional<RestWatch> rest_watch_;  // in the third phase
   sim::Ledger ledger_;
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;

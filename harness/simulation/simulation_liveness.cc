@@ -51,6 +51,10 @@ bool Simulation::advance_while(const Predicate& keep_going, io::Duration span) {
   return !world().failed() && !keep_going();
 }
 
+void Simulation::wait(io::Duration span) {
+  advance_while([] { return true; }, span);
+}
+
 // The operator has created and filled its partitions.
 bool Simulation::operator_done() const {
   if (!operator_memory_ || !operator_takes_part_) return true;
@@ -246,11 +250,20 @@ void Simulation::heal_and_settle() {
   core_ = options_.setting == Setting::calm ? voters_ : ledger_.pick_core(world().decisions(), voters_);
   noticed_->storm_is_over();
   if (priorities_) priorities_->end();
-  std::vector<NodeId> healed = core_;
+  faults_->heal(healed());
+  settle();
+}
+
+// The core and the clients; not those who take no part, for healing starts who is down.
+std::vector<NodeId> Simulation::healed() const {
+  std::vector<NodeId> machines = core_;
   for (const NodeId client : clients_) {
-    if (takes_part(client)) healed.push_back(client);  // healing starts who is down
+    if (takes_part(client)) machines.push_back(client);
   }
-  faults_->heal(healed);
+  return machines;
+}
+
+void Simulation::settle() {
   const bool bounded = options_.mode == Mode::bounded;
   bool done = settle_within(bounded ? kSettleMax * options_.scale : kSettleUnbounded);
   // A log client insists on its read: it gets no further while only the silent have that history whole.
@@ -260,15 +273,21 @@ void Simulation::heal_and_settle() {
   };
   if (!done && !over() && bounded &&
       (waits_for_the_silent() || backup_needs_the_silent() ||
-       std::ranges::any_of(log_memories_, reads_what_is_lost)))
-    done = widen_core(healed);
-  settled_ = done;
-  // Crashes alone leave nothing that all voters together could not decide.
-  if (!done && !over() && something_was_destroyed() && waits_for_the_silent()) {
-    noticed_->marked("harness.a_group_waits_for_an_operator", world().time());
-    return;
+       std::ranges::any_of(log_memories_, reads_what_is_lost))) {
+    noticed_->marked("harness.a_group_waits_for_the_silent", world().time());
+    widen_core();
+    done = settle_within(kSettleMax * options_.scale);
   }
-  if (!done && !over() && bounded) world().fail("liveness", "liveness", who_waits());
+  settled_ = done;
+  if (done || over() || is_left_to_an_operator()) return;
+  if (bounded) world().fail("liveness", "liveness", who_waits());
+}
+
+// Crashes alone leave nothing that all voters together could not decide.
+bool Simulation::is_left_to_an_operator() {
+  if (!something_was_destroyed() || !waits_for_the_silent()) return false;
+  noticed_->marked("harness.a_group_waits_for_an_operator", world().time());
+  return true;
 }
 
 bool Simulation::something_was_destroyed() const {
@@ -325,16 +344,13 @@ bool Simulation::is_ruled_out_by_core(GroupId group, EntryId entry) const {
 }
 
 // An operator brings back everybody who is not lost.
-bool Simulation::widen_core(std::vector<NodeId> healed) {
-  noticed_->marked("harness.a_group_waits_for_the_silent", world().time());
+void Simulation::widen_core() {
   for (const NodeId voter : voters_) {
     if (ledger_.lost(voter) || std::find(core_.begin(), core_.end(), voter) != core_.end()) continue;
     core_.push_back(voter);
-    healed.push_back(voter);
   }
   std::sort(core_.begin(), core_.end());
-  faults_->widen(healed);
-  return settle_within(kSettleMax * options_.scale);
+  faults_->widen(healed());
 }
 
 // For whoever has to find out why nothing moves: who waits, and where every node of the core is. What stands before the first

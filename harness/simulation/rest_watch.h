@@ -1,0 +1,45 @@
+// Whether a node has come to rest: with no fault and no request left, it has read its whole disk again and is whole, writes nothing, asks
+// for no history, and keeps neither too large a journal nor a sealed file that it does not know. No client sees it if one of these fails,
+// until a disk is full or worn, or the next fault comes.
+//
+// Cost: a look at each message and each request to the disk; of unrest(), all files of the node.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "node/node.h"
+#include "sim/disk.h"
+
+namespace reel::harness {
+
+class RestWatch {
+ public:
+  // Longer than the pause between two rounds of mending, at the usual election timeout.
+  static constexpr io::Duration kStill = io::seconds(4);
+
+  // With rare branches armed, leaders step down for no reason, and that is written.
+  RestWatch(const node::NodeOptions& options, bool rare_branches);
+
+  // Times are the world's.
+  void on_step(const node::Node& node, const node::Effects& effects, io::Instant now);
+
+  // In words, with what is the same in all such runs before the first semicolon; nothing: it rests.
+  [[nodiscard]] std::optional<std::string> unrest(const node::Node& node, const sim::Disk& disk,
+                                                  io::Instant now) const;
+
+ private:
+  struct Seen {
+    Incarnation life;
+    std::uint64_t rounds_due = 0;
+    io::Instant wrote_at;
+    io::Instant asked_at;
+  };
+  std::uint64_t journal_bytes_max_;
+  bool may_write_;
+  std::map<NodeId, Seen> nodes_;
+};
+
+}  // namespace reel::harness
