@@ -525,8 +525,7 @@ bool mend(Shelf& shelf, Shelf& from, const segments::Position& written,
           std::vector<Index>* asked = nullptr) {
   std::optional<Mending> rest;
   while (const auto what = rest ? rest : next_mending(shelf.archive, kGroup, written, low_water)) {
-    if (what->needed_from > TxnId() && what->end &&
-        what->end->next_id <= low_water) {  // nothing of it is kept
+    if (what->needed_from && what->end && what->end->next_id <= low_water) {  // nothing of it is kept
       drop_unneeded(shelf, written, low_water);
       if (!shelf.archive.free({kGroup, FileKind::segment, what->first})) return false;
       continue;

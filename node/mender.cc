@@ -100,7 +100,8 @@ std::optional<Mending> next_mending(const segments::Archive& archive, GroupId gr
   if (archive.replacing(group)) return std::nullopt;
   const MendingSearch search{archive, group, written, low_water, draw};
   if (auto what = search.damage(behind.entry)) {
-    if (!what->is_gap) what->needed_from = low_water;
+    // Without a mark there may be no retention that would remove the old file.
+    if (!what->is_gap && low_water > TxnId()) what->needed_from = low_water;
     return what;
   }
   if (auto what = search.end(behind.entry)) return what;

@@ -10,7 +10,7 @@
 // and no reader group has any of it left to read. Whatever the limits say, a node keeps
 // - what its own log still holds: that begins behind a snapshot, and recovery needs nothing before it;
 // - its newest segment, which says where history ends;
-// - everything, until a first mark has risen.
+// - all whole segments, until a first mark has risen.
 //
 // A partition with little traffic would not fill a segment for weeks, and keep everything in its log. Unless bytes are its only limit
 // - its marks also go up to what its log still holds, and each node packs that early, lets its log begin behind it, and with that its
