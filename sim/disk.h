@@ -336,6 +336,7 @@ class Disk {
     bool sparse = false;
   };
   std::optional<std::vector<ImageFile>> image_;
+  bool image_of_a_lie_ = false;  // it may lack what syncs had confirmed
   bool lies_ = false;
   std::uint64_t lies_since_ = 0;       // completions that had happened before
   std::uint64_t names_confirmed_ = 0;  // that a lying sync of the directory has covered

@@ -286,6 +286,7 @@ void Disk::keep_image(bool on) {
   image_.reset();
   if (!on) return;
   image_.emplace();
+  image_of_a_lie_ = lies_;
   for (const auto& [name, inode] : durable_names_) {
     image_->push_back({name, inodes_[inode].durable, inodes_[inode].sparse});
   }
@@ -303,6 +304,7 @@ void Disk::restore_image() {
   }
   image_.reset();
   fired(FaultKind::disk_old_copy);
+  if (image_of_a_lie_) fired(FaultKind::disk_lying_sync);
 }
 
 void Disk::lie(bool on) {

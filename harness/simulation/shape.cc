@@ -234,6 +234,8 @@ ClientShape draw_client(Draw& draw, std::uint64_t client, std::uint32_t scale) {
   // Spread over most of the storm, or as fast as it goes.
   if (draw.permille(Place::think, 750, client * 2)) {
     shape.think_mean = io::Duration{io::seconds(7).ns * static_cast<std::int64_t>(scale) / bursts};
+  } else {  // each answer begins the next burst, so that may be all of the window that it uses
+    shape.total = std::min(shape.total, std::uint64_t{800} * shape.burst * scale);
   }
   shape.bytes_max = static_cast<std::uint32_t>(draw.log_range(Place::bytes, 16, 512, client));
   shape.ordered = draw.permille(Place::ordered, 600, client);

@@ -44,7 +44,7 @@ struct AppendPlan {
   const io::ParcelCodec* call_codec = nullptr;
   client::AppenderOptions appender;
   std::uint32_t burst = 1;  // submitted at once
-  io::Duration think_mean;  // between bursts, exponential; 0: as fast as the window allows
+  io::Duration think_mean;  // between bursts, exponential; 0: one with each answer
   std::uint32_t bytes_max = 64;
   std::uint64_t content_seed = 0;
 };
