@@ -8,6 +8,7 @@
 #include "harness/backup/writer.h"
 #include "harness/disk/image_directory_for_tests.h"
 #include "node/log/record.h"
+#include "node/log/test_entry.h"
 
 namespace reel::harness {
 namespace {
@@ -19,21 +20,8 @@ constexpr std::uint64_t kTime = 1'700'000'000'000'000'000;
 
 // One transaction, at the time that belongs to it.
 Bytes entry_of(TxnId id) {
-  std::vector<std::byte> payload(log::kEntryHeaderBytes + log::kSectionHeaderBytes);
-  const std::size_t heads = payload.size();
-  const std::string data = "transaction " + std::to_string(id.value);
-  log::TransactionInput input;
-  input.data = std::as_bytes(std::span(data));
-  log::append_record(payload, input);
-  log::SectionHeader section;
-  section.session = {1, 2};
-  section.first = Sequence(id.value + 1);
-  section.count = 1;
-  section.bytes = static_cast<std::uint32_t>(payload.size() - heads);
-  const std::span<std::byte> room(payload);
-  log::write_entry_header(room.first<log::kEntryHeaderBytes>(), {1, 1, id, kTime + id.value});
-  log::write_section_header(room.subspan<log::kEntryHeaderBytes, log::kSectionHeaderBytes>(), section);
-  return Bytes::copy_of(payload);
+  const auto record = log::test_records(1, "transaction " + std::to_string(id.value));
+  return Bytes::copy_of(log::test_payload(id, kTime + id.value, {{1, 2}, Sequence(id.value + 1), 1}, record));
 }
 
 class LateBeginning : public testing::Test {

@@ -8,21 +8,16 @@
 #include "harness/backup/entries.h"
 #include "harness/unused_ports.h"
 #include "io/wire/codec.h"
+#include "node/log/test_entry.h"
 
 namespace reel::harness::new_entries_test {
 namespace {
 
 // Of one request.
 Bytes entry_of(Sequence sequence, log::SectionKind kind, TxnId next) {
-  constexpr std::size_t kHeads = log::kEntryHeaderBytes + log::kSectionHeaderBytes;
-  const bool commits = kind == log::SectionKind::transactions;
-  std::vector<std::byte> payload(kHeads);
-  if (commits) log::append_record(payload, {});
-  const std::span room(payload);
-  log::write_entry_header(room.first<log::kEntryHeaderBytes>(), {1, commits ? 1u : 0u, next, sequence.value});
-  log::write_section_header(room.subspan<log::kEntryHeaderBytes, log::kSectionHeaderBytes>(),
-                            {{1, 2}, sequence, 1, static_cast<std::uint32_t>(payload.size() - kHeads), kind});
-  return Bytes::copy_of(payload);
+  const log::SectionHeader section{{1, 2}, sequence, 1, 0, kind};
+  return Bytes::copy_of(
+      log::test_payload(next, sequence.value, section, log::test_records(section.transactions())));
 }
 
 struct StillWorld final : io::Clock, io::Remote {

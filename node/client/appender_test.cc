@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "node/client/reader.h"
+#include "node/log/test_entry.h"
 
 namespace reel::client::appender_test {
 namespace {
@@ -261,12 +262,7 @@ FeedResult feed_of(std::uint64_t first_id, std::uint32_t count, std::uint64_t hi
                                .intent = 0});
   }
   if (damaged) block[log::kRecordHeaderBytes] ^= std::byte{1};
-  std::vector<std::byte> payload(log::kEntryHeaderBytes + log::kSectionHeaderBytes);
-  const std::span<std::byte> room(payload);
-  log::write_entry_header(room.first<log::kEntryHeaderBytes>(), {1, count, TxnId(first_id), 1});
-  log::write_section_header(room.subspan<log::kEntryHeaderBytes, log::kSectionHeaderBytes>(),
-                            {{1, 1}, Sequence(1), count, static_cast<std::uint32_t>(block.size())});
-  payload.insert(payload.end(), block.begin(), block.end());
+  const auto payload = log::test_payload(TxnId(first_id), 1, {{1, 1}, Sequence(1), count}, block);
   return {TxnId(high_water), {Bytes::copy_of(payload)}};
 }
 

@@ -4,6 +4,8 @@
 
 #include <stdexcept>
 
+#include "node/log/test_entry.h"
+
 namespace reel::client::client_test {
 namespace {
 
@@ -47,21 +49,8 @@ struct NoService final : io::Service {
 
 // An entry of one transaction of this session, as the feed sends it.
 Bytes entry_of(TxnId id, const SessionId& session, Sequence sequence, std::string_view text) {
-  std::vector<std::byte> record;
-  log::TransactionInput input;
-  input.data = std::as_bytes(std::span(text.data(), text.size()));
-  log::append_record(record, input);
-  std::vector<std::byte> payload(log::kEntryHeaderBytes + log::kSectionHeaderBytes);
-  const std::span whole(payload);
-  log::write_entry_header(whole.first<log::kEntryHeaderBytes>(), {1, 1, id, 1000 + id.value});
-  log::SectionHeader section;
-  section.session = session;
-  section.first = sequence;
-  section.count = 1;
-  section.bytes = static_cast<std::uint32_t>(record.size());
-  log::write_section_header(whole.last<log::kSectionHeaderBytes>(), section);
-  payload.insert(payload.end(), record.begin(), record.end());
-  return Bytes::copy_of(payload);
+  return Bytes::copy_of(
+      log::test_payload(id, 1000 + id.value, {session, sequence, 1}, log::test_records(1, text)));
 }
 
 // A client with its application. Nothing is answered unless a test says so.

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "node/log/test_entry.h"
+
 namespace reel::client::group_reader_test {
 namespace {
 
@@ -49,17 +51,8 @@ class GroupReaderTest : public testing::Test {
     });
     ASSERT_NE(it, feeds.rend());
     const TxnId from = std::get<FeedCall>(it->body).from;
-    std::vector<std::byte> payload(log::kEntryHeaderBytes + log::kSectionHeaderBytes);
-    for (std::uint32_t i = 0; i < count; ++i) log::append_record(payload, {});
-    const std::size_t records = payload.size() - log::kEntryHeaderBytes - log::kSectionHeaderBytes;
-    log::write_entry_header(std::span(payload).first<log::kEntryHeaderBytes>(), {1, count, from, 1000});
-    log::SectionHeader section;
-    section.session = {1, 1};
-    section.first = Sequence(1);
-    section.count = count;
-    section.bytes = static_cast<std::uint32_t>(records);
-    log::write_section_header(
-        std::span(payload).subspan(log::kEntryHeaderBytes).first<log::kSectionHeaderBytes>(), section);
+    const auto payload =
+        log::test_payload(from, 1000, {{1, 1}, Sequence(1), count}, log::test_records(count));
     FeedResult result;
     result.high_water = from + count;
     result.entries.push_back(Bytes::copy_of(payload));

@@ -2,25 +2,16 @@
 
 #include <gtest/gtest.h>
 
+#include "node/log/test_entry.h"
+
 namespace reel::log {
 namespace {
 
 // An entry of `count` transactions, without locks or data.
 std::vector<std::byte> entry_of(TxnId first, std::uint32_t count, std::uint64_t time) {
-  std::vector<std::byte> records;
-  for (std::uint32_t i = 0; i < count; ++i) append_record(records, {});
-  std::vector<std::byte> payload(kEntryHeaderBytes + kSectionHeaderBytes);
-  const std::span<std::byte> room(payload);
-  write_entry_header(room.first<kEntryHeaderBytes>(), {1, count, first, time});
-  SectionHeader section;
-  section.session = {1, 2};
-  section.first = Sequence(first.value + 1);
-  section.count = count;
-  section.bytes = static_cast<std::uint32_t>(records.size());
-  section.opens = true;
-  write_section_header(room.subspan<kEntryHeaderBytes, kSectionHeaderBytes>(), section);
-  payload.insert(payload.end(), records.begin(), records.end());
-  return payload;
+  const SectionHeader section{
+      .session = {1, 2}, .first = Sequence(first.value + 1), .count = count, .opens = true};
+  return test_payload(first, time, section, test_records(count));
 }
 
 void apply(LogState& state, std::uint32_t count, std::uint64_t time) {

@@ -4,6 +4,8 @@
 
 #include <cstring>
 
+#include "node/log/test_entry.h"
+
 namespace reel::log {
 namespace {
 
@@ -14,13 +16,7 @@ std::vector<std::byte> bytes_of(std::string_view text) {
 }
 
 std::vector<std::byte> entry_of(const std::vector<std::byte>& block, std::uint32_t count) {
-  std::vector<std::byte> payload(kEntryHeaderBytes + kSectionHeaderBytes + block.size());
-  const std::span<std::byte> room(payload);
-  write_entry_header(room.first<kEntryHeaderBytes>(), {1, count, TxnId(7), 1000});
-  write_section_header(room.subspan<kEntryHeaderBytes, kSectionHeaderBytes>(),
-                       {{1, 2}, Sequence(5), count, static_cast<std::uint32_t>(block.size())});
-  std::memcpy(payload.data() + kEntryHeaderBytes + kSectionHeaderBytes, block.data(), block.size());
-  return payload;
+  return test_payload(TxnId(7), 1000, {{1, 2}, Sequence(5), count}, block);
 }
 
 // A field could be lost or land in a neighbour's place on its way through the layout.

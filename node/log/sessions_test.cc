@@ -4,6 +4,7 @@
 
 #include "node/log/log_state.h"
 #include "node/log/record.h"
+#include "node/log/test_entry.h"
 
 namespace reel::log {
 namespace {
@@ -174,16 +175,9 @@ TEST(SessionOverlay, LivesUntilItsEntryIsApplied) {
 
 Bytes payload_of(std::uint64_t first_id, std::uint64_t time, SessionId session, std::uint64_t first,
                  std::uint32_t count) {
-  std::vector<std::byte> block;
-  for (std::uint32_t i = 0; i < count; ++i) append_record(block, {});
-  std::vector<std::byte> payload(kEntryHeaderBytes + kSectionHeaderBytes);
-  const std::span<std::byte> room(payload);
-  write_entry_header(room.first<kEntryHeaderBytes>(), {1, count, TxnId(first_id), time});
-  write_section_header(room.subspan<kEntryHeaderBytes, kSectionHeaderBytes>(),
-                       {session, Sequence(first), count, static_cast<std::uint32_t>(block.size()),
-                        SectionKind::transactions, first == 1, 0});
-  payload.insert(payload.end(), block.begin(), block.end());
-  return Bytes::copy_of(payload);
+  const SectionHeader section{
+      .session = session, .first = Sequence(first), .count = count, .opens = first == 1};
+  return Bytes::copy_of(test_payload(TxnId(first_id), time, section, test_records(count)));
 }
 
 EntryIdentity identity_of(std::uint64_t index, EntryKind kind, const Bytes& payload) {
