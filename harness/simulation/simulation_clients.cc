@@ -105,7 +105,7 @@ void Simulation::add_log_clients() {
     plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
     log_memories_.push_back(std::make_unique<LogClientMemory>());
     LogClientMemory& memory = *log_memories_.back();
-    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
       return make_log_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -130,7 +130,7 @@ void Simulation::add_lock_clients() {
     plan.seed = options_.seed;
     lock_memories_.push_back(std::make_unique<LockClientMemory>());
     LockClientMemory& memory = *lock_memories_.back();
-    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
       return make_lock_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -148,7 +148,7 @@ void Simulation::add_stream_clients() {
     plan.streams = static_cast<std::uint32_t>(capped(shape_.streams));
     plan.think_mean = shape_.storm / (4 * std::int64_t{shape_.streams});
     StreamMemory& memory = *stream_memories_.emplace_back(std::make_unique<StreamMemory>());
-    if (!takes_part(plan.self)) memory.lost = plan.streams;
+    if (!takes_part(plan.self)) memory.operations.ended = plan.streams;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
       return make_stream_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -174,7 +174,7 @@ void Simulation::add_bank_clients() {
     plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
     bank_memories_.push_back(std::make_unique<BankMemory>());
     BankMemory& memory = *bank_memories_.back();
-    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
       return make_bank_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -201,7 +201,7 @@ void Simulation::add_list_clients() {
     plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
     list_memories_.push_back(std::make_unique<ListMemory>());
     ListMemory& memory = *list_memories_.back();
-    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
       return make_list_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -287,7 +287,7 @@ void Simulation::add_view_clients() {
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.view_operations));
     view_memories_.push_back(std::make_unique<ViewMemory>());
     ViewMemory& memory = *view_memories_.back();
-    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
       return make_view_client(ports, plan, memory, view_truth_, oracles(), world().decisions());
     });
@@ -305,7 +305,7 @@ void Simulation::add_query_clients() {
     plan.seed = options_.seed;
     query_memories_.push_back(std::make_unique<QueryMemory>());
     QueryMemory& memory = *query_memories_.back();
-    if (!takes_part(plan.self)) memory.lost = plan.operations;
+    if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
     add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
       return make_query_client(ports, plan, memory, oracles(), world().decisions());
     });

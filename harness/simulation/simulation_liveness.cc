@@ -71,7 +71,7 @@ bool Simulation::operator_done() const {
 template <class Visit>
 void Simulation::for_each_asking_client(const Visit& visit) const {
   const auto each_of = [&](const char* name, const auto& memories, std::uint64_t operations) {
-    for (const auto& memory : memories) visit(name, memory->answered + memory->lost, capped(operations));
+    for (const auto& memory : memories) visit(name, memory->operations.ended, capped(operations));
   };
   each_of("a log client", log_memories_, shape_.log_operations);
   each_of("a lock client", lock_memories_, shape_.lock_operations);
@@ -268,7 +268,7 @@ void Simulation::settle() {
   bool done = settle_within(bounded ? kSettleMax * options_.scale : kSettleUnbounded);
   // A log client insists on its read: it gets no further while only the silent have that history whole.
   const auto reads_what_is_lost = [this](const auto& memory) {
-    return memory->answered + memory->lost < memory->operations && !first_laggard() &&
+    return memory->operations.any_open() && !first_laggard() &&
            is_lost_in_core(LogClientPlan().group, memory->position);
   };
   if (!done && !over() && bounded &&

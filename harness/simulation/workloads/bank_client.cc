@@ -65,7 +65,7 @@ class BankProgram final : public client::Driver {
         oracles_(oracles),
         choices_(decisions, kBankDraw, plan.self, memory.draws) {
     ++memory_.lives;
-    memory_.lost = memory_.operations - memory_.answered;
+    memory_.operations.give_up_open();
     memory_.history.begin_life(plan.self.value * 1000 + memory_.lives);
     client::ReaderOptions reader = plan.reader;
     reader.nodes = plan.nodes;
@@ -157,7 +157,7 @@ BankProgram::Order BankProgram::draw_order() {
 }
 
 void BankProgram::submit() {
-  ++memory_.operations;
+  ++memory_.operations.begun;
   const io::Instant now = ports().clock.now().monotonic;
   Order order = draw_order();
   order.number = ++submits_;
@@ -180,13 +180,13 @@ void BankProgram::cancel_one() {
 }
 
 void BankProgram::on_alarm() {
-  while (memory_.operations < plan_.operations && orders_.size() < plan_.outstanding &&
+  while (memory_.operations.begun < plan_.operations && orders_.size() < plan_.outstanding &&
          submitter()->can_submit()) {
     submit();
     if (choices_.below(3) == 0) break;
   }
   if (plan_.impatient && choices_.one_in(12)) cancel_one();
-  if (memory_.operations >= plan_.operations && orders_.empty()) return;
+  if (memory_.operations.begun >= plan_.operations && orders_.empty()) return;
   set_alarm(ports().clock.now().monotonic + choices_.pause(plan_.think_mean));
 }
 
@@ -339,7 +339,7 @@ void BankProgram::on_submitted(const client::SubmitOutcome& outcome) {
   if (told == model::BankOutcome::never && order.kept) memory_.history.aborted(*order.kept);
   oracles_.banked(request_of(order), told, outcome.id, order.attempts.size());
   orders_.erase(found);
-  ++memory_.answered;
+  ++memory_.operations.ended;
 }
 
 void BankProgram::on_progress() {

@@ -47,7 +47,7 @@ class ListProgram final : public client::Driver {
         choices_(decisions, kListDraw, plan.self, memory.draws),
         generations_(plan.keys) {
     ++memory_.lives;
-    memory_.lost = memory_.operations - memory_.answered;
+    memory_.operations.give_up_open();
     memory_.history.begin_life(plan.self.value * 1000 + memory_.lives);
     client::ReaderOptions reader = plan.reader;
     reader.nodes = plan.nodes;
@@ -120,7 +120,7 @@ ListProgram::Order ListProgram::draw_order() {
 }
 
 void ListProgram::submit() {
-  ++memory_.operations;
+  ++memory_.operations.begun;
   const io::Instant now = ports().clock.now().monotonic;
   const bool hurried = plan_.impatient && choices_.one_in(4);
   const io::Duration patience =
@@ -140,13 +140,13 @@ void ListProgram::cancel_one() {
 }
 
 void ListProgram::on_alarm() {
-  while (memory_.operations < plan_.operations && orders_.size() < plan_.outstanding &&
+  while (memory_.operations.begun < plan_.operations && orders_.size() < plan_.outstanding &&
          submitter()->can_submit()) {
     submit();
     if (choices_.below(3) == 0) break;
   }
   if (plan_.impatient && choices_.one_in(12)) cancel_one();
-  if (memory_.operations >= plan_.operations && orders_.empty()) return;
+  if (memory_.operations.begun >= plan_.operations && orders_.empty()) return;
   set_alarm(ports().clock.now().monotonic + choices_.pause(plan_.think_mean));
 }
 
@@ -232,7 +232,7 @@ void ListProgram::on_submitted(const client::SubmitOutcome& outcome) {
     case Kind::unknown: break;
   }
   orders_.erase(found);
-  ++memory_.answered;
+  ++memory_.operations.ended;
 }
 
 void ListProgram::on_progress() {

@@ -17,6 +17,7 @@
 
 #include "harness/simulation/oracles.h"
 #include "harness/simulation/workloads/client_history.h"
+#include "harness/simulation/workloads/operation_count.h"
 #include "node/client/driver.h"
 #include "sim/decisions.h"
 
@@ -24,9 +25,7 @@ namespace reel::harness {
 
 // Survives the client's crashes.
 struct ListMemory {
-  std::uint32_t operations = 0;  // begun
-  std::uint32_t answered = 0;
-  std::uint32_t lost = 0;  // the client crashed meanwhile
+  OperationCount operations;
   std::uint64_t lives = 0;
   std::uint64_t draws = 0;   // so that no life repeats another
   std::uint64_t values = 0;  // nor a value

@@ -26,15 +26,15 @@ class LockClient {
         choices_(decisions, kLockDraw, plan.self, memory.draws),
         caller_(plan.nodes, plan.self, *plan.call_codec, plan.seed) {
     ++memory_.lives;
-    memory_.lost = memory_.operations - memory_.answered;
+    memory_.operations.give_up_open();
     new_session(memory_.known);
   }
 
   void run(sim::FiberHost& host) {
-    while (memory_.operations < plan_.operations) {
-      ++memory_.operations;
+    while (memory_.operations.begun < plan_.operations) {
+      ++memory_.operations.begun;
       act(host);
-      ++memory_.answered;
+      ++memory_.operations.ended;
       host.sleep(choices_.pause(plan_.think_mean));
     }
   }

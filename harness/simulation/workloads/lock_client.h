@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/operation_count.h"
 #include "sim/decisions.h"
 #include "sim/fiber.h"
 
@@ -16,9 +17,7 @@ namespace reel::harness {
 
 // Survives the client's crashes.
 struct LockClientMemory {
-  std::uint32_t operations = 0;  // begun
-  std::uint32_t answered = 0;
-  std::uint32_t lost = 0;  // the client crashed meanwhile
+  OperationCount operations;
   std::uint64_t lives = 0;
   std::uint64_t draws = 0;  // so that no life repeats another
   TxnId position;           // everything below it is applied

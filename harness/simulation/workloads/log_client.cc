@@ -23,20 +23,20 @@ class LogClient {
         decisions_(decisions),
         caller_(plan.nodes, plan.self, *plan.call_codec, plan.seed) {
     ++memory_.lives;
-    memory_.lost = memory_.operations - memory_.answered;
+    memory_.operations.give_up_open();
     new_session(memory_.known);
   }
 
   void run(sim::FiberHost& host) {
-    while (memory_.operations < plan_.operations) {
-      const std::uint64_t number = memory_.operations++;
+    while (memory_.operations.begun < plan_.operations) {
+      const std::uint64_t number = memory_.operations.begun++;
       switch (decisions_.below(key(kVerb, number), 4)) {
         case 0:
         case 1: append(host); break;
         case 2: high_water(host); break;
         default: read(host); break;
       }
-      ++memory_.answered;
+      ++memory_.operations.ended;
       host.sleep({static_cast<std::int64_t>(
           decisions_.pause(key(kThink, number), static_cast<std::uint64_t>(plan_.think_mean.ns)))});
     }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/operation_count.h"
 #include "model/history.h"
 #include "sim/decisions.h"
 #include "sim/fiber.h"
@@ -18,9 +19,7 @@ namespace reel::harness {
 // Survives the client's crashes.
 struct LogClientMemory {
   std::vector<model::Operation> history;
-  std::uint32_t operations = 0;  // begun
-  std::uint32_t answered = 0;
-  std::uint32_t lost = 0;  // open for ever: the client crashed meanwhile
+  OperationCount operations;
   std::uint64_t lives = 0;
   std::uint64_t sessions = 0;
   Index known;               // applied, as it was told

@@ -17,14 +17,14 @@ class QueryClient {
         oracles_(oracles),
         decisions_(decisions),
         leader_(plan.nodes, plan.self, *plan.call_codec, plan.seed) {
-    memory_.lost = memory_.operations - memory_.answered;
+    memory_.operations.give_up_open();
   }
 
   void run(sim::FiberHost& host) {
-    while (memory_.operations < plan_.operations) {
-      const std::uint64_t number = memory_.operations++;
+    while (memory_.operations.begun < plan_.operations) {
+      const std::uint64_t number = memory_.operations.begun++;
       ask(host, number);
-      ++memory_.answered;
+      ++memory_.operations.ended;
       host.sleep({static_cast<std::int64_t>(
           decisions_.pause(key(kThink, number), static_cast<std::uint64_t>(plan_.think_mean.ns)))});
     }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/operation_count.h"
 #include "sim/decisions.h"
 #include "sim/fiber.h"
 
@@ -14,9 +15,7 @@ namespace reel::harness {
 
 // Survives the client's crashes.
 struct QueryMemory {
-  std::uint32_t operations = 0;  // begun
-  std::uint32_t answered = 0;
-  std::uint32_t lost = 0;  // the client crashed meanwhile
+  OperationCount operations;
 };
 
 struct QueryPlan {

@@ -19,12 +19,11 @@ class StreamProgram final : public client::Driver {
                 sim::Decisions& decisions)
       : Driver(ports, wire::kClientCallCodec),
         plan_(plan),
-        options_(plan.appender),
         memory_(memory),
         oracles_(oracles),
         choices_(decisions, kStreamDraw, plan.self, memory.draws) {
-    memory_.lost = memory_.streams - memory_.answered;
-    options_.is_new = true;
+    memory_.operations.give_up_open();
+    plan_.appender.is_new = true;
   }
 
   void on_start() override {
@@ -40,18 +39,19 @@ class StreamProgram final : public client::Driver {
   }
 
   void on_committed(const std::vector<CommittedRun>& runs) override {
-    for (const CommittedRun& run : runs) oracles_.acknowledged(options_.group, options_.session, run);
+    for (const CommittedRun& run : runs)
+      oracles_.acknowledged(plan_.appender.group, plan_.appender.session, run);
   }
 
   void on_progress() override {
-    if (memory_.answered + memory_.lost == memory_.streams) return;
+    if (!memory_.operations.any_open()) return;
     const auto& failure = appender()->failure();
     if (!failure && (bursts_ > 0 || appender()->outstanding() > 0)) return;
     if (failure && failure->code != ErrorCode::expired)
       return oracles_.complain("client-refused", "a stream was refused: " + failure->text);
     if (appender()->opened() > Index()) oracles_.mark("client.stream_opened_late");
     if (failure) oracles_.mark("client.stream_expired");
-    ++memory_.answered;
+    ++memory_.operations.ended;
     begin_stream();
   }
 
@@ -59,23 +59,23 @@ class StreamProgram final : public client::Driver {
   void think() { set_alarm(ports().clock.now().monotonic + choices_.pause(plan_.think_mean)); }
 
   void begin_stream() {
-    if (memory_.streams >= plan_.streams) return set_alarm(io::kNever);
-    ++memory_.streams;
+    if (memory_.operations.begun >= plan_.streams) return set_alarm(io::kNever);
+    ++memory_.operations.begun;
+    client::AppenderOptions& options = plan_.appender;
     // Unlike any other, whatever is left of the draws when a run is made smaller.
-    options_.session = {choices_.bits(), plan_.self.value << 32 | memory_.streams};
-    options_.seed = options_.session.high;
-    options_.ordered = !choices_.one_in(3);
+    options.session = {choices_.bits(), plan_.self.value << 32 | memory_.operations.begun};
+    options.seed = options.session.high;
+    options.ordered = !choices_.one_in(3);
     // The command begins with the leader, too: else a dead node would cost each stream a timeout.
     if (appender() != nullptr)
-      std::ranges::rotate(options_.nodes, std::ranges::find(options_.nodes, appender()->target()));
-    open_appender(options_);
-    oracles_.session_opened(options_.group, options_.session, options_.ordered);
+      std::ranges::rotate(options.nodes, std::ranges::find(options.nodes, appender()->target()));
+    open_appender(options);
+    oracles_.session_opened(options.group, options.session, options.ordered);
     bursts_ = 1 + choices_.below(kStreamBurstsMax);
     think();
   }
 
-  StreamPlan plan_;
-  client::AppenderOptions options_;  // of this stream
+  StreamPlan plan_;  // with the appender of this stream
   StreamMemory& memory_;
   Oracles& oracles_;
   ClientChoices choices_;

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/operation_count.h"
 #include "node/client/appender.h"
 #include "sim/decisions.h"
 
@@ -13,9 +14,7 @@ namespace reel::harness {
 
 // Survives the client's crashes.
 struct StreamMemory {
-  std::uint32_t streams = 0;  // begun
-  std::uint32_t answered = 0;
-  std::uint32_t lost = 0;  // the client crashed meanwhile
+  OperationCount operations;  // each is a stream
   std::uint64_t draws = 0;
 };
 

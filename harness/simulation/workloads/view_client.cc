@@ -72,7 +72,7 @@ class ViewProgram final : public io::Host {
         oracles_(oracles),
         choices_(decisions, kViewDraw, plan.self, memory.draws) {
     ++memory_.lives;
-    memory_.lost = memory_.operations - memory_.answered;
+    memory_.operations.give_up_open();
     if (!plan.durable) memory_.applied.clear();
     client_.emplace(ports_, *plan.call_codec, draw_options());
   }
@@ -324,8 +324,8 @@ void ViewProgram::let_stopped_views_go_on() {
 // ---- what it does -------------------------------------------------------------------------------------------------
 
 void ViewProgram::act() {
-  const bool more = memory_.operations < plan_.operations;
-  while (!closing_ && memory_.operations < plan_.operations && orders_.size() < plan_.outstanding) {
+  const bool more = memory_.operations.begun < plan_.operations;
+  while (!closing_ && memory_.operations.begun < plan_.operations && orders_.size() < plan_.outstanding) {
     submit();
     if (choices_.below(3) == 0) break;
   }
@@ -384,7 +384,7 @@ void ViewProgram::submit() {
   const auto taken = client_->submit(std::move(submission));
   if (taken.has_value() != expected) complain("submit-outcome", "refusal() is not what submit() does");
   if (!taken) return;
-  ++memory_.operations;
+  ++memory_.operations.begun;
   orders_.emplace(number, std::move(order));
   submissions_.emplace(number, *taken);
 }
@@ -618,7 +618,7 @@ void ViewProgram::end(std::uint64_t number, const client::SubmitOutcome& outcome
   }
   orders_.erase(number);
   submissions_.erase(number);
-  ++memory_.answered;
+  ++memory_.operations.ended;
 }
 
 }  // namespace

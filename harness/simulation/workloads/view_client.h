@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/operation_count.h"
 #include "node/client/client.h"
 #include "sim/decisions.h"
 
@@ -27,9 +28,7 @@ namespace reel::harness {
 
 // Survives the client's crashes.
 struct ViewMemory {
-  std::uint32_t operations = 0;  // submissions that were begun
-  std::uint32_t answered = 0;
-  std::uint32_t lost = 0;  // the client crashed meanwhile
+  OperationCount operations;  // submissions
   std::uint64_t lives = 0;
   std::uint64_t draws = 0;           // so that no life repeats another
   std::map<GroupId, TxnId> applied;  // how far its views are: the next id of each
