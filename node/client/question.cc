@@ -104,6 +104,8 @@ bool Question::on_reply(io::CallId call, const ClientReply& reply, const io::Now
   if (error != nullptr && may_pass(error->code)) {
     last_error_ = *error;
     turn_to(error->hint, now);
+    if (error->code == ErrorCode::overloaded)
+      resume_at_ = std::max(resume_at_, now.monotonic + error->retry_after);
   } else if (error != nullptr) {
     call_ = io::CallId();
     answer_ = std::unexpected(*error);

@@ -1,8 +1,8 @@
 // Question: one call that may be repeated, made until it has an answer, as pure logic. It asks node after node, and the
 // leader that they name, until one gives a result, or an error that asking again does not change.
 //
-// Bounds: one call at a time, of kCallTimeout, or more if it is large and slow (call_timeout.h); pauses double from kPauseMin to kPauseMax; ends at its deadline at the
-// latest, counted from the first pump() behind it, as deadline_exceeded.
+// Bounds: one call at a time, of kCallTimeout, or more if it is large and slow (call_timeout.h); pauses double from kPauseMin to kPauseMax,
+// or last as long as an overloaded node asks; ends at its deadline at the latest, counted from the first pump() behind it, as deadline_exceeded.
 #pragma once
 
 #include <cstdint>
