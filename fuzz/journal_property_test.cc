@@ -1,6 +1,6 @@
-// The journal under random histories: appends to several groups, truncations, marks, logs that are forgotten or go on from
-// elsewhere, completions in any order, killed processes and power losses at any moment, also of a recovery, with any subset of what was not
-// durable surviving, split sectors included.
+// The journal under random histories: appends to several groups, truncations, repairs, marks, logs that are forgotten or go on from
+// elsewhere, files that are let go or find no space, completions in any order, killed processes and power losses at any moment, also of a
+// recovery, with any subset of what was not durable surviving, split sectors included; and with any one sector bad after all that.
 #include <gtest/gtest.h>
 #include <rapidcheck.h>
 
@@ -19,6 +19,9 @@ struct Step {
     truncate,
     forget,
     restart,
+    repair,
+    let_go,
+    space,
     pump,
     mark,
     complete,
@@ -32,9 +35,9 @@ struct Step {
 };
 
 void showValue(const Step& step, std::ostream& out) {
-  static constexpr const char* kNames[] = {"append",     "truncate", "forget",     "restart",
-                                           "pump",       "mark",     "complete",   "settle",
-                                           "power_loss", "kill",     "short_lives"};
+  static constexpr const char* kNames[] = {"append", "truncate",   "forget", "restart",    "repair",
+                                           "let_go", "space",      "pump",   "mark",       "complete",
+                                           "settle", "power_loss", "kill",   "short_lives"};
   out << kNames[static_cast<std::size_t>(step.verb)] << "(" << step.a << ", " << step.b << ")";
 }
 
@@ -44,6 +47,9 @@ rc::Gen<Step> any_step(Step::Verb frequent) {
                                                           {4, Step::Verb::truncate},
                                                           {6, Step::Verb::forget},
                                                           {1, Step::Verb::restart},
+                                                          {4, Step::Verb::repair},
+                                                          {1, Step::Verb::let_go},
+                                                          {1, Step::Verb::space},
                                                           {20, Step::Verb::pump},
                                                           {3, Step::Verb::mark},
                                                           {40, Step::Verb::complete},
@@ -64,11 +70,43 @@ struct Reached {
   std::uint64_t survived = 0;
   std::uint64_t cut = 0;
   std::uint64_t undecided = 0;
+  std::uint64_t repaired = 0;
   std::uint64_t rolls = 0;
   std::uint64_t given_back = 0;
   std::uint64_t recycled = 0;
   std::uint64_t restarted_again = 0;
+  std::uint64_t masked = 0;  // bad sectors
+  std::uint64_t refused = 0;
 };
+
+// A whole sector that says what else there is: of the superblock, a file's header, or the identities of a batch.
+struct Landmark {
+  std::string file;
+  std::uint64_t sector = 0;
+  std::optional<IdentitySector> batch;
+};
+
+std::vector<Landmark> landmarks_of(const TestDisk::Image& image) {
+  std::vector<Landmark> landmarks;
+  for (const auto& [name, file] : image) {
+    for (const auto& [sector, bytes] : file.sectors) {
+      if (auto batch = decode_identity_sector(bytes.span())) {
+        landmarks.push_back({name, sector, std::move(*batch)});
+      } else if (name == table_name(PageKind::superblock) || decode_file_header(bytes.span())) {
+        landmarks.push_back({name, sector, {}});
+      }
+    }
+  }
+  return landmarks;
+}
+
+// If the journal goes through `batch`, `later` cannot have been written before that was durable.
+bool proves(const IdentitySector& later, const IdentitySector& batch) {
+  if (later.batch <= batch.batch) return false;
+  if (later.synced >= batch.first_lsn) return true;
+  return !later.records.empty() && (later.stamp.incarnation > batch.stamp.incarnation ||
+                                    later.batch >= batch.batch + kBatchesInFlightMax);
+}
 
 // What the records of a journal make of its groups' logs. A log begins again behind a gap: what was before is forgotten.
 class Model {
@@ -141,6 +179,9 @@ class History {
         restarts_[group] = life_->restart(group, first).lsn;
         break;
       }
+      case Step::Verb::repair: repair(step.b); break;
+      case Step::Verb::let_go: life_->journal->let_go(life_->journal->current_file()); break;
+      case Step::Verb::space: fill_disk(step.b % 2 == 1); break;
       case Step::Verb::pump: life_->pump(); break;
       case Step::Verb::mark:
         life_->journal->mark_synced(life_->queue);
@@ -157,10 +198,56 @@ class History {
     RC_ASSERT(life_->journal->durable() <= life_->journal->last());
     RC_ASSERT(!life_->journal->failed());
   }
-  void lose_power() { apply({Step::Verb::power_loss, 12345, 6789}); }
+  // The last power loss. With one more sector bad, a boot finds the same logs; or, of a batch, it says that it cannot. Only one that may
+  // have been in flight goes in silence.
+  void end(std::uint32_t seed) {
+    const TestDisk::Image image = without_power(life_->disk, {Step::Verb::power_loss, seed, 0}).image();
+    reboot(TestDisk(image));
+    const std::vector<Landmark> landmarks = landmarks_of(image);
+    constexpr std::size_t kEvery = 7;  // each costs a boot
+    for (std::size_t i = seed % kEvery; i < landmarks.size(); i += kEvery) {
+      const Landmark& bad = landmarks[i];
+      const auto is_proof = [&](const Landmark& other) {
+        return other.batch && proves(*other.batch, *bad.batch);
+      };
+      if (bad.batch && std::ranges::none_of(landmarks, is_proof)) continue;
+      TestDisk disk(image);
+      disk.damage(bad.file, bad.sector, Bytes::copy_of(std::vector(kSectorBytes, std::byte(seed % 2))));
+      node::DiskQueue queue;
+      const auto found = recover(disk, queue, options_, incarnation_, marks_);
+      const std::string where = bad.file + " sector " + std::to_string(bad.sector) + ": ";
+      if (!found && !bad.batch) RC_FAIL(where + found.error().text);
+      if (found && logs_of(found->groups) != logs_of(life_->recovered.groups)) RC_FAIL(where + "other logs");
+      ++(found ? reached_.masked : reached_.refused);
+    }
+  }
 
  private:
+  using Place = std::pair<GroupId, Index>;
+
+  // One of the bodies that this boot found damaged, if its entry is still there.
+  void repair(std::uint32_t which) {
+    if (damaged_.empty()) return;
+    std::swap(damaged_[which % damaged_.size()], damaged_.back());
+    const auto [group, identity] = damaged_.back();
+    damaged_.pop_back();
+    const auto log = life_->logs.find(group);
+    if (log == life_->logs.end() || std::ranges::count(log->second, identity) == 0) return;
+    const auto payload = std::as_bytes(std::span(payloads_.at(identity.checksum.low)));
+    repairs_[{group, identity.index}] =
+        life_->journal->repair(group, identity, BodyBuilder::copy_of(payload));
+  }
+
+  // Until this life ends, at most.
+  void fill_disk(bool is_full) {
+    life_->disk.fault = [is_full](const io::DiskRequest& request) {
+      return is_full && request.verb == io::DiskVerb::create ? io::DiskStatus::no_space : io::DiskStatus::ok;
+    };
+    life_->journal->look_for_space();
+  }
+
   static TestDisk killed(TestDisk disk) {
+    disk.fault = {};
     disk.kill();
     return disk;
   }
@@ -218,27 +305,48 @@ class History {
     reached_.survived += survived;
     reached_.cut += life_->recovered.cut_records;
     reached_.rolls += life_->recovered.files.size() - 1;
-    // What an entry that was acknowledged is, is there; of others the body may be missing, and then that is known.
-    std::set<std::pair<GroupId, Index>> sound;
-    for (std::size_t i = 0; i < acknowledged; ++i) sound.emplace(written[i].group, written[i].identity.index);
-    for (std::size_t i = acknowledged; i < written.size(); ++i)
-      sound.erase({written[i].group, written[i].identity.index});
-    for (const auto& [group, log] : life_->logs) {
-      std::set<Index> damaged;
-      for (const Damage& damage : life_->recovered.groups.at(group).damages) damaged.insert(damage.index);
-      for (const EntryIdentity& identity : log) {
-        const bool whole = !damaged.contains(identity.index);
-        RC_ASSERT(life_->read(group, identity).has_value() == whole);
-        if (sound.contains({group, identity.index})) RC_ASSERT(whole);
-      }
-      reached_.undecided += damaged.size();
-    }
+    check_bodies(written, durable);
     // A log that was to go on from elsewhere, and whose record of that is lost, has entries that nobody wants: once more.
     for (const auto& [group, lsn] : std::exchange(restarts_, {})) {
       if (kept > 0 && written[kept - 1].lsn >= lsn) continue;
       restarts_[group] = life_->restart(group, marks_.at(group).first).lsn;
       ++reached_.restarted_again;
     }
+  }
+
+  // What was whole at the last boot, or acknowledged since, is there; of others the body may be missing, and then that is known.
+  void check_bodies(const std::vector<TestRecord>& written, Lsn durable) {
+    std::set<Place> sound = std::exchange(whole_, {});
+    for (const auto& [place, lsn] : std::exchange(repairs_, {})) {
+      if (lsn > durable) continue;
+      sound.insert(place);
+      ++reached_.repaired;
+    }
+    for (const TestRecord& record : written) {
+      if (record.kind != RecordKind::entry) continue;
+      payloads_[record.identity.checksum.low] = record.payload;
+      if (record.lsn <= durable) {
+        sound.emplace(record.group, record.identity.index);
+      } else {
+        sound.erase({record.group, record.identity.index});
+      }
+    }
+    damaged_.clear();
+    for (const auto& [group, log] : life_->logs) {
+      const std::vector<Damage>& damages = life_->recovered.groups.at(group).damages;
+      for (const EntryIdentity& identity : log) {
+        const bool whole = std::ranges::count(damages, identity.index, &Damage::index) == 0;
+        RC_ASSERT(life_->read(group, identity).has_value() == whole);
+        RC_ASSERT(whole || !sound.contains({group, identity.index}));
+        if (whole) {
+          whole_.emplace(group, identity.index);
+        } else {
+          damaged_.emplace_back(group, identity);
+        }
+      }
+      RC_ASSERT(std::ranges::all_of(damages, &Damage::undecided));
+    }
+    reached_.undecided += damaged_.size();
   }
 
   void boot(TestDisk disk) {
@@ -256,6 +364,10 @@ class History {
   Model before_;
   std::map<GroupId, GroupMarks> marks_;  // the manifest, always durable
   std::map<GroupId, Lsn> restarts_;      // of this life
+  std::map<Place, Lsn> repairs_;         // likewise
+  std::set<Place> whole_;                // at its boot
+  std::vector<std::pair<GroupId, EntryIdentity>> damaged_;
+  std::map<std::uint64_t, std::string> payloads_;  // of earlier lives, by checksum
   std::uint64_t incarnation_ = 0;
 };
 
@@ -277,19 +389,24 @@ TEST(JournalProperty, AnyCrashImageRecoversToALegalPrefix) {
     const auto steps = *rc::gen::container<std::vector<Step>>(any_step(static_cast<Step::Verb>(frequent)));
     History history(options, reached);
     for (const Step& step : steps) history.apply(step);
-    history.lose_power();
+    history.end(*rc::gen::arbitrary<std::uint32_t>());
   });
   std::cout << reached.boots << " boots, " << reached.acknowledged << " records acknowledged, "
-            << reached.survived << " survived unacknowledged, " << reached.cut << " cut, " << reached.rolls
+            << reached.survived << " survived unacknowledged, " << reached.cut << " cut, "
+            << reached.undecided << " undecided, " << reached.repaired << " repaired, " << reached.rolls
             << " files made, " << reached.given_back << " given back, " << reached.recycled << " recycled, "
-            << reached.restarted_again << " logs restarted again\n";
+            << reached.restarted_again << " logs restarted again, " << reached.masked
+            << " bad sectors masked, " << reached.refused << " refused\n";
   EXPECT_GT(reached.acknowledged, 1000u);
   EXPECT_GT(reached.survived, 1000u);
   EXPECT_GT(reached.cut, 1000u);
+  EXPECT_GT(reached.repaired, 100u);
   EXPECT_GT(reached.rolls, 1000u);
   EXPECT_GT(reached.given_back, 1000u);
   EXPECT_GT(reached.recycled, 500u);
   EXPECT_GT(reached.restarted_again, 10u);
+  EXPECT_GT(reached.masked, 1000u);
+  EXPECT_GT(reached.refused, 1000u);
 }
 
 }  // namespace

@@ -116,6 +116,12 @@ std::vector<const Batch*> history_of(const std::vector<Batch>& batches, const io
   return history;
 }
 
+// The second was formed when the first was durable: that tells of it where marks are held back.
+bool is_outlived(const IdentitySector& batch, const IdentitySector& with_records) {
+  return with_records.stamp.incarnation > batch.stamp.incarnation ||
+         with_records.batch >= batch.batch + journal::kBatchesInFlightMax;
+}
+
 void survey_batch(const Batch& batch, Exposure identity, bool proven, std::vector<DiskItem>& items) {
   items.push_back({batch.file, batch.sector, 1, identity, 0, false});
   for (const journal::RecordIdentity& record : batch.content.records) {
@@ -218,12 +224,16 @@ std::vector<DiskItem> survey_disk(const sim::Disk& disk) {
     return !sector.records.empty() && sector.reach().value <= mark;
   };
   while (proven > 0 && !proves(history[proven - 1]->content)) --proven;
+  const auto newest = std::find_if(history.rbegin(), history.rend(),
+                                   [](const Batch* one) { return !one->content.records.empty(); });
   for (std::size_t i = 0; i < history.size(); ++i) {
     const Batch& batch = *history[i];
     const std::uint64_t before = i == 0 ? front.follows.reach.value : history[i - 1]->content.reach().value;
     const std::uint64_t told = &batch == bearer ? second : mark;
     // The last mark, too: what is written next will hang on it.
-    const Exposure identity = told > before ? Exposure::detectable : Exposure::forgetful;
+    const bool missed =
+        told > before || (newest != history.rend() && is_outlived(batch.content, (*newest)->content));
+    const Exposure identity = missed ? Exposure::detectable : Exposure::forgetful;
     // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a kept batch is never null
     survey_batch(batch, identity, i < proven, items);
   }

@@ -13,6 +13,7 @@ namespace {
 using Code = RecoveryError::Code;
 
 constexpr std::size_t kReadsInFlightMax = 8;
+constexpr const char* kCheckTheDevice = "check the device and its permissions, then start the node again";
 
 // One batch as found in an identity zone.
 struct Found {
@@ -115,6 +116,7 @@ class Recovery::Impl {
     std::uint64_t size = 0;
     bool usable = false;         // a header was read
     bool by_copy = false;        // and it was not the first
+    bool header_unread = false;  // the device did not give the first
     bool holds_batches = false;  // although no header was read
     JournalFile journal;
     std::vector<Looks> looks;  // by slot
@@ -206,7 +208,7 @@ void Recovery::Impl::feed_reads(node::DiskQueue& out) {
   }
 }
 
-// Reads are idempotent: a device error is asked again before it counts.
+// Reads are idempotent: a device error is asked again before it counts. Of a header, then, its copy is read.
 bool Recovery::Impl::retried(const Op& op, const io::DiskResult& result, node::DiskQueue& out) {
   const bool short_read =
       op.verb == io::DiskVerb::read && result.status == io::DiskStatus::ok && result.data.size() != op.length;
@@ -218,11 +220,16 @@ bool Recovery::Impl::retried(const Op& op, const io::DiskResult& result, node::D
     submit(next, out);
     return true;
   }
+  if (step_ == Step::reading_headers && op.offset == 0 && files_[op.file].size % kSectorBytes == 0) {
+    files_[op.file].header_unread = true;
+    submit(Op{io::DiskVerb::read, op.file, files_[op.file].size - kSectorBytes, kSectorBytes, 0, 0}, out);
+    return true;
+  }
   const std::string where = op.file < files_.size() ? " of " + files_[op.file].name : "";
   fail(Code::io,
        std::string("recovery: ") + io::name_of(op.verb) + where + " failed (" +
            (short_read ? "short" : io::name_of(result.status)) + ")",
-       "check the device and its permissions, then start the node again");
+       kCheckTheDevice);
   return true;
 }
 
@@ -376,7 +383,13 @@ void Recovery::Impl::on_header(const Op& op, const io::DiskResult& result, node:
     return;
   }
   const auto header = decode_file_header(result.data.span());
-  if (doubted(op, header && is_in_place(*header, stamp_, file.journal.sequence, op.offset))) return;
+  const bool is_own = header && is_in_place(*header, stamp_, file.journal.sequence, op.offset);
+  if (doubted(op, is_own)) return;
+  if (file.header_unread && !is_own) {  // the first may be whole: no verdict without it
+    return fail(Code::io,
+                "recovery: the header of " + file.name + " cannot be read (I/O error), and has no copy",
+                kCheckTheDevice);
+  }
   if (header && !same_owner(header->stamp, stamp_)) {
     return fail_at(Code::foreign, "this file belongs to another cluster or node", op.file, op.offset);
   }
@@ -554,7 +567,14 @@ void Recovery::Impl::link(node::DiskQueue& out) {
 // an undecided record. Of one life only so many are in flight together; and a later one has records only when everything that it
 // found is durable, its opening batch, too.
 bool Recovery::Impl::outlived() {
-  if (chain_.kept().empty()) return false;
+  if (chain_.kept().empty()) {
+    // The front names no life, but a later one leaves a gap in the numbers. The first batch of all is an opening batch.
+    static_assert(kBatchGap >= kBatchesInFlightMax);
+    const std::uint64_t before = front_.follows.batch;
+    return std::ranges::any_of(found_, [before](const Found& one) {
+      return !one.sector.records.empty() && (before == 0 || one.sector.batch > before + kBatchesInFlightMax);
+    });
+  }
   const IdentitySector& last = chain_.kept().back()->sector;
   return std::ranges::any_of(found_, [&last](const Found& one) {
     const IdentitySector& sector = one.sector;

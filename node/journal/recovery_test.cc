@@ -161,6 +161,9 @@ TEST(Recovery, WhatIsOutlivedIsNoTornTail) {
       EXPECT_EQ(next.logs.at(GroupId(1)).size(), batch);  // nobody can tell: format.h says how many at most
     }
   }
+  image = life.disk.image();
+  flip(image, kFirst, kIdentity);  // the first of all: then no batch is kept
+  EXPECT_EQ(Life(image, options, 3).error.value().code, Code::rot);
 }
 
 // Could a body that was brought back be lost again, or a torn copy of it pass for whole?
@@ -454,6 +457,23 @@ TEST(Recovery, DeviceErrorsAreAskedAgainAndThenRefused) {
     };
     node::DiskQueue queue;
     EXPECT_EQ(recover(disk, queue, small_options(), 2).error().code, Code::io);
+  }
+}
+
+// Could one unreadable sector stop a node for good, though it has a copy; or, if it has none, cost a directory that may be whole?
+TEST(Recovery, AnUnreadableHeaderHasACopy) {
+  for (const bool has_copy : {true, false}) {
+    TestDisk::Image image = four_batches().disk.image();
+    if (!has_copy) flip(image, kFirst, small_options().file_bytes / kSectorBytes - 1);
+    TestDisk disk(image);
+    disk.fault = [](const io::DiskRequest& request) {
+      return request.verb == io::DiskVerb::read && request.offset == 0 ? io::DiskStatus::io_error
+                                                                       : io::DiskStatus::ok;
+    };
+    node::DiskQueue queue;
+    const auto recovered = recover(disk, queue, small_options(), 2);
+    ASSERT_EQ(recovered.has_value(), has_copy);
+    EXPECT_TRUE(has_copy ? entries(recovered) == 4 : recovered.error().code == Code::io);
   }
 }
 
