@@ -238,6 +238,7 @@ void PageTable::choose(node::DiskQueue& out) {
                          std::string("reading failed (") + io::name_of(io::DiskStatus::io_error) + ")");
   }
   const std::size_t pages = pages_.size();
+  std::vector<Page> single;
   for (std::size_t i = 0; i < pages; ++i) {
     std::array<Copy*, kPageSectors> four{};
     for (std::size_t region = 0; region < kPageSectors; ++region) four[region] = &copies_[region * pages + i];
@@ -266,17 +267,26 @@ void PageTable::choose(node::DiskQueue& out) {
         return fail_recovery(Code::inconsistent, "page " + std::to_string(i) + " has two copies that differ");
       }
     }
-    pages_[i] = {newest->generation, newest->content, newest->generation + (whole < 2 ? 1 : 0)};
+    pages_[i] = {newest->generation, newest->content, newest->generation};
     stamp_.cluster = newest->stamp.cluster;
     stamp_.node = newest->stamp.node;
     if (stamp_.incarnation.value == 0 || kind_ == PageKind::superblock)
       stamp_.incarnation = newest->stamp.incarnation;
-    if (whole < 2 || unread) next_changed_.insert(i);
+    if (whole < 2) single.push_back(*newest);
+    if (unread) next_changed_.insert(i);
   }
   copies_ = std::vector<Copy>();
-  // What was read may have come from a cache: it counts when it is synced, changed or not. Only then may the generation before it
-  // be written over.
+  heal(std::move(single), out);
+}
+
+// What was read may have come from a cache: it counts when it is synced, changed or not. Only when both of its copies are may the
+// generation before it be written over.
+void PageTable::heal(std::vector<Page> single, node::DiskQueue& out) {
   step_ = Step::healing;
+  for (Page& page : single) {
+    const bool is_first = page.offset == page_at(pages_.size(), page.page, page.generation, 0);
+    write_copy(page, is_first ? 1 : 0, out);
+  }
   start_round(out);
 }
 
@@ -302,24 +312,30 @@ bool PageTable::pump(node::DiskQueue& out) {
 }
 
 void PageTable::start_round(node::DiskQueue& out) {
-  REEL_ASSERT(awaited_.empty());
-  syncing_ = changed_.empty();
+  REEL_ASSERT(!syncing_);
   for (const std::size_t i : changed_) {
     Slot& slot = pages_[i];
     ++slot.generation;
     Page page{kind_, stamp_, i, 0, slot.generation, slot.content};
-    for (const std::uint64_t copy : {0u, 1u}) {
-      page.offset = page_at(pages_.size(), i, page.generation, copy);
-      auto write = sector_write(file_, page.offset, [&](auto sector) { encode_page(page, sector); });
-      awaited_.push_back(out.submit(owner_, std::move(write)));
-    }
+    for (const std::uint64_t copy : {0u, 1u}) write_copy(page, copy, out);
   }
   changed_ = std::exchange(next_changed_, {});
-  if (!syncing_) return;
-  io::DiskRequest sync;
-  sync.verb = io::DiskVerb::sync;
-  sync.file = file_;
-  awaited_.push_back(out.submit(owner_, std::move(sync)));
+  if (awaited_.empty()) sync(out);
+}
+
+void PageTable::write_copy(Page& page, std::uint64_t copy, node::DiskQueue& out) {
+  page.offset = page_at(pages_.size(), page.page, page.generation, copy);
+  auto write = sector_write(file_, page.offset, [&](auto sector) { encode_page(page, sector); });
+  awaited_.push_back(out.submit(owner_, std::move(write)));
+}
+
+void PageTable::sync(node::DiskQueue& out) {
+  REEL_ASSERT(awaited_.empty());
+  io::DiskRequest request;
+  request.verb = io::DiskVerb::sync;
+  request.file = file_;
+  awaited_.push_back(out.submit(owner_, std::move(request)));
+  syncing_ = true;
 }
 
 void PageTable::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
@@ -339,14 +355,7 @@ void PageTable::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
     }
   }
   if (failed() || !awaited_.empty()) return;
-  if (!syncing_) {
-    io::DiskRequest sync;
-    sync.verb = io::DiskVerb::sync;
-    sync.file = file_;
-    awaited_.push_back(out.submit(owner_, std::move(sync)));
-    syncing_ = true;
-    return;
-  }
+  if (!syncing_) return sync(out);
   syncing_ = false;
   if (step_ != Step::healing) return;
   if (!changed_.empty()) return start_round(out);

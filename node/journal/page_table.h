@@ -1,10 +1,10 @@
-// A small durable table of pages, one sector each: two generations of two copies, the newest never
-// overwritten.
+// A small durable table of pages, one sector each: two generations of two copies, a whole copy of the newest
+// never overwritten.
 //
 // Page p of a table of n pages has its copy c of generation g at sector ((g mod 2) * 2 + c) * n + p: the four
 // lie far apart, and generation g + 1 overwrites g - 1. A round writes both copies of every changed page,
 // awaits them, syncs. So of every acknowledged generation two copies are whole, a torn round leaves the one
-// before it, and a generation with a single whole copy after a crash is copied forward before anything else
+// before it, and a generation with a single whole copy after a crash gets its second one before anything else
 // is done. The page's layout is drawn in FORMAT.md.
 //
 // A read can go wrong, too; a stale one shows a table that is whole, as it was one round before. So a boot reads all of it twice,
@@ -130,7 +130,10 @@ class PageTable {
   void on_read(const ReadOp& op, const io::DiskResult& result, node::DiskQueue& out);
   void on_sector(std::uint64_t offset, std::span<const std::byte> sector);
   void choose(node::DiskQueue& out);
+  void heal(std::vector<Page> single, node::DiskQueue& out);
   void start_round(node::DiskQueue& out);
+  void write_copy(Page& page, std::uint64_t copy, node::DiskQueue& out);
+  void sync(node::DiskQueue& out);
   void on_verified(const ReadOp& op, const io::DiskResult& result, node::DiskQueue& out);
   bool holds(std::uint64_t offset, std::span<const std::byte> sector) const;
   void write_anew(std::uint64_t offset);

@@ -96,7 +96,7 @@ TEST(HardStateTable, EveryCrashKeepsWhatWasSaved) {
       if (table->saved() == second) {
         EXPECT_TRUE(newer);
       }
-      // What this boot saw, every later one sees: the surviving copy was copied forward.
+      // What this boot saw, every later one sees: the surviving copy has got a second one.
       EXPECT_TRUE(after.units().empty());
       TestDisk::Image image = after.image();
       for (const std::uint64_t sector : {0u, 2u, 4u, 6u}) {  // page 0: four copies; any one may rot now
@@ -174,6 +174,66 @@ TEST(HardStateTable, APowerLossInTheBootAfterAKillKeepsWhatWasSaved) {
       TestDisk left(disk.crash(fates));
       EXPECT_GE(open_states(left, queue, 3)->get(GroupId(1)).term, Term(5));
     });
+  }
+}
+
+// What a power loss leaves of the first page, and the term that some life has acted on.
+struct Remains {
+  TestDisk::Image image;
+  Term promised;
+};
+using RemainsByContent = std::map<std::pair<std::vector<std::byte>, Term>, Remains>;
+
+constexpr std::array<std::uint64_t, kPageSectors> kFirstPage{0, 2, 4, 6};
+
+// A life boots and saves the next term; adds what a power loss may leave at each of its steps.
+void add_power_losses(const Remains& from, std::uint64_t life, RemainsByContent& all) {
+  TestDisk disk(from.image);
+  node::DiskQueue queue;
+  HardStateTable table(test_stamp(life));
+  table.recover(queue);
+  Term promised = from.promised;
+  for (disk.take(queue); disk.pending() > 0;) {
+    const bool was_booting = !table.recovered();
+    table.on_disk(disk.finish(0), queue);
+    if (was_booting && table.recovered()) {
+      promised = table.get(GroupId(1)).term;
+      table.save(GroupId(1), {promised + 1, NodeId(2)});
+      table.pump(queue);
+    }
+    if (table.saved() > 0) promised = table.get(GroupId(1)).term;
+    disk.take(queue);
+    for_each_crash(disk, 3, [&](const std::vector<Fate>& fates) {
+      Remains left{disk.crash(fates), promised};
+      std::vector<std::byte> heads;
+      for (const std::uint64_t sector : kFirstPage) {
+        const auto& sectors = left.image.at("hardstate").sectors;
+        if (sectors.contains(sector))
+          std::ranges::copy(sectors.at(sector).span().first(2 * kPageHeadBytes), std::back_inserter(heads));
+      }
+      all.try_emplace({heads, promised}, left);
+    });
+  }
+  ASSERT_EQ(table.saved(), 1u);
+}
+
+// Could power losses in life after life leave so little of a vote that one bad sector takes it back?
+TEST(HardStateTable, NoRowOfPowerLossesLeavesAVoteToOneSector) {
+  RemainsByContent all{{{}, {formatted(small_options()), Term()}}};
+  for (std::uint64_t life = 1; life <= 4; ++life) {
+    for (const auto& [content, from] : RemainsByContent(all)) add_power_losses(from, life, all);
+  }
+  EXPECT_GT(all.size(), 100u);
+  for (const auto& [content, left] : all) {
+    for (const std::uint64_t sector : kFirstPage) {
+      TestDisk::Image image = left.image;
+      garble(image, "hardstate", sector);
+      TestDisk disk(image);
+      node::DiskQueue queue;
+      const auto table = open_states(disk, queue, 5);
+      ASSERT_TRUE(table->recovered()) << table->error()->text;
+      ASSERT_GE(table->get(GroupId(1)).term, left.promised);
+    }
   }
 }
 
