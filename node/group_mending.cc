@@ -23,12 +23,9 @@ void Group::mend(Context& context) {
   const io::Instant now = context.now.monotonic;
   if (const segments::Seal* made = mender_->written()) {
     note(NoteMark{"group.segment_mended"}, context);
-    // A gap may be hundreds of segments long.
-    const bool goes_on =
-        made->summary.raw_bytes >= options_.compactor.segment_bytes && context.archive.has_hole(id_);
     context.archive.replace(*made, context.out.disk);
     mender_.reset();
-    mend_at_ = now + (goes_on ? options_.heartbeat_interval : options_.election_timeout);
+    mend_at_ = now + options_.heartbeat_interval;  // hundreds more may wait
     return;
   }
   if (mender_->failed() && mender_->rest()) {
