@@ -125,8 +125,8 @@ void Node::on_boot(const Boot& boot, Effects& out) {
   options_.rare = options_.rare.of({stamp_.node.value, stamp_.incarnation.value});
   options_.journal.rare = options_.rare;
   seed_ = io::keyed_hash(boot.entropy, {stamp_.node.value, stamp_.incarnation.value});
-  hard_states_.emplace(stamp_);
-  manifest_.emplace(stamp_);
+  hard_states_.emplace(stamp_, options_.rare);
+  manifest_.emplace(stamp_, options_.rare);
   archive_.emplace(stamp_, options_.archive);
   hard_states_->recover(out.disk);
   manifest_->recover(out.disk);
@@ -175,7 +175,10 @@ void Node::continue_boot(const io::Now& now, Effects& out) {
       add_group(in_manifest, std::move(log), out);
     } else if (!log.entries.empty() || hard_states_->get(id).term != Term()) {
       return halt({StopCode::damaged, std::string("the manifest skips a group: ") + journal::kMakeAnew}, out);
-    }  // else a crash came while it was created: the cluster's log has it created again
+    } else if (out.wants_notes) {
+      // A crash came while it was created: the cluster's log has it created again.
+      out.notes.push_back(NoteMark{"node.partition_behind_a_gap"});
+    }
   }
   manifest_at_ = now.monotonic + options_.manifest_interval;
   balance_.emplace(stamp_.node, options_.balance_interval);

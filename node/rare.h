@@ -70,7 +70,9 @@ inline constexpr std::array kRarePlaces = std::to_array<RarePlace>({
     {"journal.one_sync"},            // at a time
     {"journal.rolls_early", 256},    // to the next file, though this one has room
     {"journal.makes_file_early", 16},
-    {"node.marks_at_once"},  // without waiting until it is idle
+    {"hard_state.page_full", 2},  // a new group goes to a later page, as among hundreds
+    {"manifest.page_full", 2},    // likewise; and an old one moves, as when its configuration grows
+    {"node.marks_at_once"},       // without waiting until it is idle
     {"node.saves_positions_early"},
     {"node.balances_early"},
     {"node.sends_apart"},                       // messages to one peer in parcels of their own

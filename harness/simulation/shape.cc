@@ -199,6 +199,13 @@ void draw_journal(Draw& draw, node::NodeOptions& node) {
       std::min<std::uint32_t>(node.group.entry_bytes_max, static_cast<std::uint32_t>(journal.file_bytes / 8));
 }
 
+// Where rare branches use them: a crash may keep some pages of a round, and lose others.
+void add_table_pages(const Rares& rare, journal::Options& journal) {
+  constexpr std::uint32_t kPages = 3;
+  if (rare.armed(rare_place("hard_state.page_full"))) journal.hard_state_pages = kPages;
+  if (rare.armed(rare_place("manifest.page_full"))) journal.manifest_pages = kPages;
+}
+
 // How all clients of the run make their calls.
 void draw_calls(Draw& draw, Shape& shape) {
   client::ClientOptions& client = shape.client;
@@ -234,8 +241,10 @@ ClientShape draw_client(Draw& draw, std::uint64_t client, std::uint32_t scale) {
   // Spread over most of the storm, or as fast as it goes.
   if (draw.permille(Place::think, 750, client * 2)) {
     shape.think_mean = io::Duration{io::seconds(7).ns * static_cast<std::int64_t>(scale) / bursts};
-  } else {  // each answer begins the next burst, so that may be all of the window that it uses
-    shape.total = std::min(shape.total, std::uint64_t{800} * shape.burst * scale);
+  } else {  // a closed loop: one round trip for each burst, whatever the window
+    constexpr std::uint64_t kRoundTripsMax = 800;
+    const std::uint64_t least = (shape.total / scale + kRoundTripsMax - 1) / kRoundTripsMax;
+    shape.burst = std::max(shape.burst, static_cast<std::uint32_t>(least));
   }
   shape.bytes_max = static_cast<std::uint32_t>(draw.log_range(Place::bytes, 16, 512, client));
   shape.ordered = draw.permille(Place::ordered, 600, client);
@@ -596,6 +605,7 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   // Rare branches (faults.md); which of them are armed is the core's to draw from this seed.
   if (options.setting != Setting::calm && draw.permille(Place::buggify, 250)) {
     shape.rare_seed = draw.range(Place::buggify, 1, std::uint64_t{1} << 62, 1);
+    add_table_pages(Rares::arm(shape.rare_seed), shape.node.journal);
   }
   shape.rests = draw_rest(draw, options, shape.node);
   shape.knobs = std::move(draw.knobs);

@@ -52,8 +52,8 @@ std::optional<std::map<GroupId, HardState>> decode_hard_states(std::span<const s
   return states;
 }
 
-HardStateTable::HardStateTable(const Stamp& stamp)
-    : table_(node::DiskOwner::hard_state, PageKind::hard_state, stamp) {}
+HardStateTable::HardStateTable(const Stamp& stamp, const Rares& rare)
+    : table_(node::DiskOwner::hard_state, PageKind::hard_state, stamp), rare_(rare) {}
 
 void HardStateTable::recover(node::DiskQueue& out) { table_.recover(out); }
 bool HardStateTable::recovered() const { return read_; }
@@ -88,6 +88,10 @@ std::size_t HardStateTable::page_of(GroupId group) {
   if (const auto home = home_.find(group); home != home_.end()) return home->second;
   std::size_t page = 0;
   while (page < pages_.size() && pages_[page].size() == kHardStatesPerPage) ++page;
+  while (page + 1 < pages_.size() && pages_[page + 1].size() < kHardStatesPerPage &&
+         REEL_BUGGIFY(rare_, "hard_state.page_full", group.value, page)) {
+    ++page;
+  }
   if (page < pages_.size()) home_.emplace(group, page);
   return page;
 }

@@ -72,7 +72,8 @@ std::uint32_t groups_max(const Options& options, const raft::Configuration& conf
   return static_cast<std::uint32_t>(std::min<std::size_t>({kGroupsMax, in_manifest, in_hard_states}));
 }
 
-Manifest::Manifest(const Stamp& stamp) : table_(node::DiskOwner::manifest, PageKind::manifest, stamp) {}
+Manifest::Manifest(const Stamp& stamp, const Rares& rare)
+    : table_(node::DiskOwner::manifest, PageKind::manifest, stamp), rare_(rare) {}
 
 void Manifest::recover(node::DiskQueue& out) { table_.recover(out); }
 bool Manifest::recovered() const { return read_; }
@@ -113,10 +114,22 @@ bool Manifest::place(std::size_t page, GroupId group, const Stored& stored) {
   }
   if (bytes > kPageContentMax) return false;
   pages_[page][group] = stored;
-  std::vector<Bytes> entries;
-  for (const auto& [other, entry] : pages_[page]) entries.push_back(entry.encoded);
-  table_.put(page, join(entries));
+  put(page);
   return true;
+}
+
+// Likewise, into one that is neither its home nor an older place that is still to be cleared.
+bool Manifest::move_to(std::size_t page, GroupId group, const Stored& stored) {
+  if (pages_[page].contains(group) || !place(page, group, stored)) return false;
+  const auto [home, fresh] = home_.try_emplace(group, page);
+  if (!fresh) moved_.emplace_back(std::exchange(home->second, page), group);
+  return true;
+}
+
+void Manifest::put(std::size_t page) {
+  std::vector<Bytes> entries;
+  for (const auto& [group, entry] : pages_[page]) entries.push_back(entry.encoded);
+  table_.put(page, join(entries));
 }
 
 std::uint64_t Manifest::update(const GroupManifest& group) {
@@ -124,15 +137,13 @@ std::uint64_t Manifest::update(const GroupManifest& group) {
   groups_[group.group] = group;
   const Stored stored{revision_ + 1, encode_manifest_entry({revision_ + 1, group})};
   ++revision_;
+  if (REEL_BUGGIFY(rare_, "manifest.page_full", revision_) &&
+      move_to(revision_ % pages_.size(), group.group, stored))
+    return revision_;
   const auto home = home_.find(group.group);
   if (home != home_.end() && place(home->second, group.group, stored)) return revision_;
   for (std::size_t page = 0; page < pages_.size(); ++page) {
-    const bool left_behind =
-        pages_[page].contains(group.group);  // an older place that is still to be cleared
-    if (left_behind || !place(page, group.group, stored)) continue;
-    if (home != home_.end()) moved_.emplace_back(home->second, group.group);
-    home_[group.group] = page;
-    return revision_;
+    if (move_to(page, group.group, stored)) return revision_;
   }
   full_ = true;  // then nothing is durable any more: the host sees failed()
   return revision_;
@@ -157,9 +168,7 @@ void Manifest::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   saved_ = in_round_;
   for (const auto& [page, group] : moved_in_round_) {
     pages_[page].erase(group);
-    std::vector<Bytes> entries;
-    for (const auto& [other, entry] : pages_[page]) entries.push_back(entry.encoded);
-    table_.put(page, join(entries));
+    put(page);
   }
   moved_in_round_.clear();
   pump(out);

@@ -51,7 +51,7 @@ class Superblock {
 
 class HardStateTable {
  public:
-  explicit HardStateTable(const Stamp& stamp);
+  explicit HardStateTable(const Stamp& stamp, const Rares& rare = {});
   void recover(node::DiskQueue& out);
   bool recovered() const;
   std::optional<RecoveryError> error() const;
@@ -86,6 +86,7 @@ class HardStateTable {
   std::size_t page_of(GroupId group);
 
   PageTable table_;
+  Rares rare_;
   bool read_ = false;
   std::vector<Entries> pages_;
   std::map<GroupId, std::size_t> home_;
@@ -115,7 +116,7 @@ struct GroupManifest {
 
 class Manifest {
  public:
-  explicit Manifest(const Stamp& stamp);
+  explicit Manifest(const Stamp& stamp, const Rares& rare = {});
   void recover(node::DiskQueue& out);
   bool recovered() const;
   std::optional<RecoveryError> error() const;
@@ -138,8 +139,11 @@ class Manifest {
   using Entries = std::map<GroupId, Stored>;
   void read_pages();
   bool place(std::size_t page, GroupId group, const Stored& stored);
+  bool move_to(std::size_t page, GroupId group, const Stored& stored);
+  void put(std::size_t page);
 
   PageTable table_;
+  Rares rare_;
   bool read_ = false;
   std::map<GroupId, GroupManifest> groups_;
   std::vector<Entries> pages_;
