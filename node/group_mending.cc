@@ -28,6 +28,7 @@ void Group::mend(Context& context) {
     mend_at_ = now + options_.heartbeat_interval;  // hundreds more may wait
     return;
   }
+  if (const auto name = mender_->left_behind()) context.archive.add_stray(*name);
   if (mender_->failed() && mender_->rest()) {
     note(NoteMark{"group.mends_the_rest"}, context);
     mender_.emplace(context.stamp, id_, options_.compactor, Mending(*mender_->rest()));
@@ -96,7 +97,8 @@ void Group::look_for_damage(Context& context) {
       io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
   const auto what = next_mending(context.archive, id_, written, low_water, mend_behind_, draw);
   if (!what) {
-    if (std::exchange(mend_behind_, {}) != MendingPlace())
+    const bool has_passed_some = std::exchange(mend_behind_, {}) != MendingPlace();
+    if (has_passed_some || context.archive.remove_strays(id_, context.out.disk))
       mend_at_ = context.now.monotonic + options_.election_timeout * kMendAgain;
     return;
   }

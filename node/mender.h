@@ -74,6 +74,10 @@ class Mender {
   // Whole and durable: for Archive::replace(). What is larger than a segment should be ends earlier; the rest is a gap then.
   const segments::Seal* written() const { return file_ && file_->done() ? &file_->written() : nullptr; }
   bool failed() const { return failed_; }
+  // If it has failed: for Archive::add_stray().
+  std::optional<segments::FileName> left_behind() const {
+    return file_ ? file_->left_behind() : std::nullopt;
+  }
   // If it has failed because another's history begins later: what is to be made instead.
   const std::optional<Mending>& rest() const { return rest_; }
 

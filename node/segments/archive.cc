@@ -48,7 +48,7 @@ Archive::Archive(const Stamp& stamp, const ArchiveOptions& options) : stamp_(sta
 bool Archive::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   if (boot_ != Boot::done) return on_boot(result, out);
   const auto it = ops_.find(result.op);
-  if (it == ops_.end()) return false;
+  if (it == ops_.end()) return on_stray(result);
   const Op op = it->second;
   ops_.erase(it);
   if (op.purpose == Purpose::block) --in_flight_;
@@ -125,13 +125,41 @@ void Archive::remove(const FileName& name, node::DiskQueue& out) { remove(name, 
 
 void Archive::replace(const Seal& successor, node::DiskQueue& out) {
   REEL_ASSERT(successor.stamp == stamp_);
+  strays_.erase(successor.summary.name());
   remove(successor.summary.name(), successor, out);
 }
 
 bool Archive::replacing(GroupId group) const {
-  return std::ranges::any_of(leaving_, [group](const auto& each) {
+  const auto is_replaced = [group](const auto& each) {
     return each.first.group == group && each.second.successor.has_value();
-  });
+  };
+  const auto is_removed = [group](const auto& each) {
+    return each.first.group == group && each.second != io::DiskOpId();
+  };
+  return std::ranges::any_of(leaving_, is_replaced) || std::ranges::any_of(strays_, is_removed);
+}
+
+// No sync: what a crash brings back, the boot finds.
+bool Archive::remove_strays(GroupId group, node::DiskQueue& out) {
+  REEL_ASSERT(!replacing(group));
+  for (auto& [name, removal] : strays_) {
+    if (name.group != group) continue;
+    io::DiskRequest request;
+    request.verb = io::DiskVerb::remove;
+    request.name = text_of_successor(name);
+    removal = out.submit(node::DiskOwner::archive, std::move(request));
+  }
+  return replacing(group);
+}
+
+bool Archive::on_stray(const io::DiskResult& result) {
+  const auto stray =
+      std::ranges::find_if(strays_, [&](const auto& each) { return each.second == result.op; });
+  if (stray == strays_.end()) return false;
+  served_.insert(stray->first.group);
+  stray->second = {};
+  if (result.status == io::DiskStatus::ok || result.status == io::DiskStatus::not_found) strays_.erase(stray);
+  return true;
 }
 
 bool Archive::removes_from(const FileName& first) const {
@@ -210,12 +238,14 @@ void Archive::on_leaving(const Op& op, const io::DiskResult& result, node::DiskQ
     add(*successor);
     served_.insert(op.key.file.group);
   } else if (result.verb == io::DiskVerb::rename && !ok && ++leaving.attempts == kAttemptsMax) {
-    leaving_.erase(op.key.file);  // missing, until the next boot finds its successor
+    leaving_.erase(op.key.file);  // missing, until it is mended or the next boot finds its successor
+    add_stray(op.key.file);
     served_.insert(op.key.file.group);
   } else if (result.verb == io::DiskVerb::rename && !ok) {
     leaving.placed = false;
     leave(op.key.file, out);
   } else if (result.verb == io::DiskVerb::remove && !ok && result.status != io::DiskStatus::not_found) {
+    if (leaving.successor) add_stray(op.key.file);
     leaving_.erase(op.key.file);
     add_leftover(op.key.file);
   } else if (leaving.requests == 0) {

@@ -99,7 +99,13 @@ class Archive {
   // What a writer has written() as a successor takes the place of the file of this name, be that whole, damaged or missing. A
   // crash leaves one of them. Whoever reads the group waits meanwhile.
   void replace(const Seal& successor, node::DiskQueue& out);
+  // Until that has ended, or the removal of a stray, nobody may begin a successor.
   [[nodiscard]] bool replacing(GroupId group) const;
+  // An error has left the successor of this file on the disk. So it does in replace(), if that fails.
+  void add_stray(const FileName& name) { strays_.try_emplace(name); }
+  // For when nothing of the group is left to mend. True if there are any: call it again later, since the disk may refuse.
+  // Requires !replacing(), and that no successor is being written.
+  [[nodiscard]] bool remove_strays(GroupId group, node::DiskQueue& out);
   // This file, or a later one of its group and kind, is on its way out. Until that has ended, nobody may make one of its name.
   [[nodiscard]] bool removes_from(const FileName& first) const;
   // A snapshot of this entry or a later one that a life before had begun to bring (FileWriter::start_draft): it belongs to the caller
@@ -230,6 +236,7 @@ class Archive {
   void remove(const FileName& name, std::optional<Seal> successor, node::DiskQueue& out);
   void on_leaving(const Op& op, const io::DiskResult& result, node::DiskQueue& out);
   void leave(const FileName& name, node::DiskQueue& out);
+  bool on_stray(const io::DiskResult& result);
 
   // Blocks.
   std::expected<const Item*, Lack> read(File& file, const BlockKey& key, node::DiskQueue& out);
@@ -269,6 +276,7 @@ class Archive {
   std::map<FileName, Problem> broken_;              // without a seal that holds
   std::map<FileName, Seal> drafts_;
   std::map<FileName, Leaving> leaving_;
+  std::map<FileName, io::DiskOpId> strays_;  // and their removals in flight, or 0
   std::set<FileName> open_;
   ArchiveTotals totals_;
   std::map<GroupId, std::int64_t> damaged_;  // of the totals; never 0

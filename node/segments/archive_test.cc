@@ -626,6 +626,31 @@ TEST(Archive, WhatIsLeftOfASuccessorCostsOneAttempt) {
   EXPECT_TRUE(attempt() || attempt());
 }
 
+// Could a successor that never took its place keep its room until the next boot, if nobody needs another?
+TEST(Archive, AStrayGoesWhenTheDiskLetsIt) {
+  const History history = test_history(4, 30, 900);
+  for (const DiskVerb failing : {DiskVerb::sync, DiskVerb::remove, DiskVerb::rename}) {
+    Shelf shelf;
+    shelf.disk.fault = [failing](const io::DiskRequest& request) {
+      const bool stays = request.verb == DiskVerb::remove && successor_from(request.name);
+      return request.verb == failing || stays ? io::DiskStatus::io_error : io::DiskStatus::ok;
+    };
+    SegmentWriter segment(kTestStamp, history.group, {}, {30, 1 << 16}, small_blocks(), true);
+    shelf.fill(segment, history, 0, 30);
+    shelf.settle();
+    if (segment.done()) shelf.archive.replace(segment.written(), shelf.queue);
+    if (segment.left_behind()) shelf.archive.add_stray(*segment.left_behind());
+    shelf.settle();
+    for (const bool refuses : {true, false}) {
+      if (!refuses) shelf.disk.fault = nullptr;
+      ASSERT_TRUE(shelf.archive.remove_strays(history.group, shelf.queue));
+      shelf.settle();
+      EXPECT_NE(shelf.disk.image().empty(), refuses);
+    }
+    EXPECT_FALSE(shelf.archive.remove_strays(history.group, shelf.queue));
+  }
+}
+
 // Could a file of which nobody knows keep its name until the next boot; or a whole one be taken for such a file?
 TEST(Archive, WhatIsInAWritersWayIsDamageUnlessItIsKnown) {
   const History history = test_history(4, 30, 900);

@@ -246,9 +246,9 @@ bool FileWriter::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   if (result.verb == io::DiskVerb::read) {
     reader_->take(result);
   } else if (result.status != io::DiskStatus::ok) {
-    const bool stays = result.status == io::DiskStatus::exists ||
+    const bool stays = (result.status == io::DiskStatus::exists && !successor_) ||
                        (result.verb == io::DiskVerb::remove && result.status != io::DiskStatus::not_found);
-    if (stays && !successor_) left_behind_ = seal_.summary.name();
+    if (stays) left_behind_ = seal_.summary.name();
     // One that an error has left behind would be in the way of each attempt.
     if (successor_ && result.status == io::DiskStatus::exists) there_ = true;
     if (why_.empty())

@@ -65,8 +65,8 @@ class FileWriter {
 
   bool done() const { return step_ == Step::done; }
   const std::optional<std::string>& failure() const { return failure_; }
-  // After a failure: the file, if it could not be removed or was there before (Archive::add_leftover). Never a successor:
-  // the next one removes that.
+  // After a failure: the file, if it could not be removed or was there before (Archive::add_leftover). Of a successor, the one
+  // that it was to replace (Archive::add_stray).
   const std::optional<FileName>& left_behind() const { return left_behind_; }
   const Seal& written() const { return seal_; }  // what lies there, when done(); its blocks also before
 
