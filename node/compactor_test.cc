@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "node/catch_up.h"
+#include "node/log/test_entry.h"
 #include "node/mender.h"
 #include "node/retention.h"
 #include "node/segments/test_shelf.h"
@@ -25,28 +26,12 @@ std::uint64_t draw(std::uint64_t a, std::uint64_t b, std::uint64_t limit) {
 // The next entry of a log in which each has some transactions of one session.
 Entry next_entry(const log::LogState& state) {
   const std::uint64_t number = state.applied().value;
-  std::vector<std::byte> records;
   const auto count = static_cast<std::uint32_t>(1 + draw(number, 1, 4));
   const std::string text(draw(number, 2, 700), static_cast<char>('a' + number % 20));
-  for (std::uint32_t i = 0; i < count; ++i) {
-    log::TransactionInput input;
-    input.data = std::as_bytes(std::span(text.data(), text.size()));
-    log::append_record(records, input);
-  }
-  std::vector<std::byte> payload(log::kEntryHeaderBytes + log::kSectionHeaderBytes);
-  const std::span out(payload);
-  log::write_entry_header(out.first<log::kEntryHeaderBytes>(),
-                          {1, count, state.next_id(), state.last_time() + 1});
-  log::write_section_header(out.subspan<log::kEntryHeaderBytes, log::kSectionHeaderBytes>(),
-                            {{9, 9},
-                             Sequence(number * 10 + 1),
-                             count,
-                             static_cast<std::uint32_t>(records.size()),
-                             log::SectionKind::transactions,
-                             number == 0,
-                             0});
-  payload.insert(payload.end(), records.begin(), records.end());
-  const Bytes bytes = Bytes::copy_of(payload);
+  const log::SectionHeader section{
+      .session = {9, 9}, .first = Sequence(number * 10 + 1), .count = count, .opens = number == 0};
+  const Bytes bytes = Bytes::copy_of(
+      log::test_payload(state.next_id(), state.last_time() + 1, section, log::test_records(count, text)));
   return {{Term(1 + number / 9), Index(number + 1), EntryKind::transactions,
            static_cast<std::uint32_t>(bytes.size()), io::checksum(bytes.span())},
           bytes};

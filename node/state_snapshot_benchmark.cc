@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "io/ports/checksum.h"
+#include "node/log/test_entry.h"
 #include "node/state_snapshot.h"
 
 namespace reel::node {
@@ -22,26 +23,21 @@ constexpr std::uint32_t kBatch = 64;
 
 // An entry of transactions that change one key each.
 void apply_one(log::LogState& state, std::uint64_t number) {
-  std::vector<std::byte> payload(log::kEntryHeaderBytes + log::kSectionHeaderBytes);
+  std::vector<std::byte> records;
   for (std::uint32_t i = 0; i < kBatch; ++i) {
     const std::uint64_t key = io::keyed_hash(1, {number, i}) % kKeys;
     const LockKey lock{io::keyed_hash(2, {key}), io::keyed_hash(3, {key})};
     log::TransactionInput input;
     input.write_locks = {&lock, 1};
-    log::append_record(payload, input);
+    log::append_record(records, input);
   }
-  const std::span<std::byte> room(payload);
   log::SectionHeader section;
   section.session = {0, io::keyed_hash(4, {number}) % log::kSessionsMax};
   const log::Session* session = state.sessions().find(section.session);
   section.first = session == nullptr ? Sequence(1) : session->last() + 1;
   section.opens = session == nullptr;
   section.count = section.changes = kBatch;
-  section.bytes =
-      static_cast<std::uint32_t>(payload.size() - log::kEntryHeaderBytes - log::kSectionHeaderBytes);
-  log::write_entry_header(room.first<log::kEntryHeaderBytes>(),
-                          {1, kBatch, state.next_id(), state.last_time() + 1});
-  log::write_section_header(room.subspan<log::kEntryHeaderBytes, log::kSectionHeaderBytes>(), section);
+  const auto payload = log::test_payload(state.next_id(), state.last_time() + 1, section, records);
   EntryIdentity identity;
   identity.index = state.applied() + 1;
   identity.kind = EntryKind::transactions;

@@ -15,6 +15,7 @@
 
 #include "io/ports/assert.h"
 #include "io/ports/endian.h"
+#include "node/log/test_entry.h"
 #include "node/test_machine.h"
 
 namespace {
@@ -37,20 +38,15 @@ std::vector<std::byte> save(const node::PartitionState& state) {
 // One transaction that changes a key, of a session that nobody knew.
 void go_on(log::LogState& state) {
   if (state.applied().value >= kFar || state.next_id().value >= kFar || state.last_time() >= kFar) return;
-  std::vector<std::byte> payload(log::kEntryHeaderBytes + log::kSectionHeaderBytes);
+  std::vector<std::byte> records;
   const std::array<LockKey, 1> key{LockKey{5, 5}};
   log::TransactionInput input;
   input.write_locks = key;
-  log::append_record(payload, input);
+  log::append_record(records, input);
   log::SectionHeader section{
       .session = {77, 77}, .first = Sequence(1), .count = 1, .opens = true, .changes = 1};
   if (const log::Session* known = state.sessions().find(section.session)) section.first = known->last() + 1;
-  section.bytes =
-      static_cast<std::uint32_t>(payload.size() - log::kEntryHeaderBytes - log::kSectionHeaderBytes);
-  const std::span<std::byte> room(payload);
-  log::write_entry_header(room.first<log::kEntryHeaderBytes>(),
-                          {1, 1, state.next_id(), state.last_time() + 1});
-  log::write_section_header(room.subspan<log::kEntryHeaderBytes, log::kSectionHeaderBytes>(), section);
+  const auto payload = log::test_payload(state.next_id(), state.last_time() + 1, section, records);
   EntryIdentity identity;
   identity.kind = EntryKind::transactions;
   for (int entry = 0; entry < 2; ++entry) {

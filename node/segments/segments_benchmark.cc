@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/log/record.h"
+#include "node/log/test_entry.h"
 #include "node/segments/test_shelf.h"
 
 namespace reel::segments {
@@ -46,7 +46,7 @@ void fill(std::vector<std::byte>& data, std::uint64_t number, bool text) {
 
 Entry make_entry(std::uint64_t index, bool text) {
   const std::uint64_t first = (index - 1) * kEntryTransactions;
-  std::vector<std::byte> payload(log::kEntryHeaderBytes + log::kSectionHeaderBytes);
+  std::vector<std::byte> records;
   std::vector<std::byte> data(kDataBytes);
   for (std::uint32_t i = 0; i < kEntryTransactions; ++i) {
     fill(data, first + i, text);
@@ -54,15 +54,11 @@ Entry make_entry(std::uint64_t index, bool text) {
     transaction.header = i % 4;
     transaction.data = data;
     transaction.based_on = TxnId(first);
-    log::append_record(payload, transaction);
+    log::append_record(records, transaction);
   }
-  const auto records =
-      static_cast<std::uint32_t>(payload.size() - log::kEntryHeaderBytes - log::kSectionHeaderBytes);
-  log::write_entry_header(std::span(payload).first<log::kEntryHeaderBytes>(),
-                          {1, kEntryTransactions, TxnId(first), 1 + first});
-  log::write_section_header(
-      std::span(payload).subspan(log::kEntryHeaderBytes).first<log::kSectionHeaderBytes>(),
-      {.session = {1, 1}, .first = Sequence(1 + first), .count = kEntryTransactions, .bytes = records});
+  const auto payload = log::test_payload(
+      TxnId(first), 1 + first, {.session = {1, 1}, .first = Sequence(1 + first), .count = kEntryTransactions},
+      records);
   const EntryIdentity identity{Term(1), Index(index), EntryKind::transactions,
                                static_cast<std::uint32_t>(payload.size()), io::checksum(payload)};
   return {identity, Bytes::copy_of(payload)};
