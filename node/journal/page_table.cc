@@ -138,7 +138,7 @@ void PageTable::fail_recovery(Code code, const std::string& what) {
   const char* advice = kMakeAnew;
   if (code == Code::foreign) advice = "give this node its own data directory back";
   if (code == Code::unsupported) advice = "start the version of Reel that wrote it, or a newer one";
-  if (code == Code::io) advice = "check the device and its permissions, then start the node again";
+  if (code == Code::io) advice = kCheckTheDevice;
   if (code == Code::empty_directory) advice = "make a data directory with `reel node init`";
   refuse({code, name_ + ": " + what + "; " + advice});
 }
@@ -273,7 +273,7 @@ void PageTable::choose(node::DiskQueue& out) {
     if (stamp_.incarnation.value == 0 || kind_ == PageKind::superblock)
       stamp_.incarnation = newest->stamp.incarnation;
     if (whole < 2) single.push_back(*newest);
-    if (unread) next_changed_.insert(i);
+    if (unread) changed_.insert(i);
   }
   copies_ = std::vector<Copy>();
   heal(std::move(single), out);
@@ -287,7 +287,7 @@ void PageTable::heal(std::vector<Page> single, node::DiskQueue& out) {
     const bool is_first = page.offset == page_at(pages_.size(), page.page, page.generation, 0);
     write_copy(page, is_first ? 1 : 0, out);
   }
-  start_round(out);
+  if (awaited_.empty()) sync(out);
 }
 
 // ---- rounds
@@ -312,7 +312,7 @@ bool PageTable::pump(node::DiskQueue& out) {
 }
 
 void PageTable::start_round(node::DiskQueue& out) {
-  REEL_ASSERT(!syncing_);
+  REEL_ASSERT(awaited_.empty() && !syncing_ && !changed_.empty());
   for (const std::size_t i : changed_) {
     Slot& slot = pages_[i];
     ++slot.generation;
@@ -320,7 +320,6 @@ void PageTable::start_round(node::DiskQueue& out) {
     for (const std::uint64_t copy : {0u, 1u}) write_copy(page, copy, out);
   }
   changed_ = std::exchange(next_changed_, {});
-  if (awaited_.empty()) sync(out);
 }
 
 void PageTable::write_copy(Page& page, std::uint64_t copy, node::DiskQueue& out) {

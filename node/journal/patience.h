@@ -9,5 +9,8 @@ namespace reel::journal {
 inline constexpr std::uint32_t kAttemptsMax = 3;
 // Large files are read in such pieces.
 inline constexpr std::uint64_t kChunkBytes = 1u << 20;
+// What to do when the device refuses a boot.
+inline constexpr const char* kCheckTheDevice =
+    "check the device and its permissions, then start the node again";
 
 }  // namespace reel::journal

@@ -13,7 +13,6 @@ namespace {
 using Code = RecoveryError::Code;
 
 constexpr std::size_t kReadsInFlightMax = 8;
-constexpr const char* kCheckTheDevice = "check the device and its permissions, then start the node again";
 
 // One batch as found in an identity zone.
 struct Found {

@@ -208,6 +208,7 @@ void add_power_losses(const Remains& from, std::uint64_t life, RemainsByContent&
       std::vector<std::byte> heads;
       for (const std::uint64_t sector : kFirstPage) {
         const auto& sectors = left.image.at("hardstate").sectors;
+        heads.push_back(std::byte{sectors.contains(sector)});
         if (sectors.contains(sector))
           std::ranges::copy(sectors.at(sector).span().first(2 * kPageHeadBytes), std::back_inserter(heads));
       }

@@ -21,8 +21,7 @@ void Archive::recover(node::DiskQueue& out) {
 
 void Archive::fail(const std::string& what, io::DiskVerb verb, io::DiskStatus status) {
   device_failed_ = true;
-  failure_ = what + " (" + io::name_of(verb) + ": " + io::name_of(status) +
-             "): check the device and its permissions, then start the node again";
+  failure_ = what + " (" + io::name_of(verb) + ": " + io::name_of(status) + "): " + journal::kCheckTheDevice;
 }
 
 void Archive::fail(const io::DiskResult& result) {
