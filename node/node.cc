@@ -396,6 +396,7 @@ void Node::note_recovery(const journal::Recovered& recovered, Effects& out) cons
   if (recovered.mark_due) mark("journal.kept_above_the_mark");
   if (recovered.damaged_identities > 0) mark("journal.damaged_identity");
   if (recovered.misreads > 0) mark("journal.misread");
+  if (recovered.unreadable > 0) mark("journal.unreadable");
   if (recovered.half_made_files > 0) mark("journal.half_made_file");
   if (recovered.last_life.value > 0 && recovered.current + 1 == recovered.files.size())
     mark("journal.no_file_ready");

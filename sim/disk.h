@@ -130,6 +130,8 @@ class Disk {
   // Of sectors at rest. Each requires settled().
   // Written, durable, and touched by nothing that is volatile or in flight.
   bool settled(const DiskSector& sector) const;
+  // The same, or it has its place on the device and was never written. That will do for rot() and fail_reads().
+  bool rests(const DiskSector& sector) const;
   std::vector<DiskSector> settled_sectors() const;
   void rot(const DiskSector& sector, FaultKind as = FaultKind::disk_rot);  // bits change
   void lose_write(const DiskSector& sector);  // what it held before its last write is back
@@ -137,7 +139,8 @@ class Disk {
   bool is_as_before_its_last_write(const DiskSector& sector) const;
   // The last write of `from` went to `to`.
   void misdirect_write(const DiskSector& from, const DiskSector& to);
-  void fail_reads(const DiskSector& sector);  // disk.latent: EIO until it is written again
+  void fail_reads(const DiskSector& sector);           // disk.latent: EIO until it is written again
+  std::vector<DiskSector> unreadable_sectors() const;  // of the files that a process sees
   // Unless the sector is written first, its next read brings what it held before, or the bytes of another one. One at a time.
   void stale_once(const DiskSector& sector);
   void misread_once(const DiskSector& sector, const DiskSector& other);
@@ -267,7 +270,6 @@ class Disk {
   void shorten(io::DiskResult& result, const Pending& pending);
   void misread(const Pending& pending, io::Buffer& buffer);
   Inode durable_inode(const std::string& name) const;
-  bool settled(Inode inode, std::uint64_t page) const;
   void change(const DiskSector& sector, Page page);
 
   io::DiskStatus create(const Pending& pending, io::DiskResult& result);

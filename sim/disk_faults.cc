@@ -166,9 +166,14 @@ Disk::Inode Disk::durable_inode(const std::string& name) const {
   return found == durable_names_.end() ? kNoInode : found->second;
 }
 
-bool Disk::settled(Inode inode, std::uint64_t page) const {
+bool Disk::rests(const DiskSector& sector) const {
+  const Inode inode = durable_inode(sector.file);
+  const auto visible = visible_names_.find(sector.file);
+  if (inode == kNoInode || visible == visible_names_.end() || visible->second != inode) return false;
   const File& file = inodes_[inode];
-  if (page >= file.durable.size() || file.durable[page].empty() || file.size_volatile) return false;
+  const std::uint64_t page = sector.page;
+  if (page >= file.durable.size() || (file.sparse && file.durable[page].empty()) || file.size_volatile)
+    return false;
   for (const VolatileWrite& write : file.writes) {
     if (page >= write.first_page && page - write.first_page < write.pages.size()) return false;
   }
@@ -180,10 +185,7 @@ bool Disk::settled(Inode inode, std::uint64_t page) const {
 }
 
 bool Disk::settled(const DiskSector& sector) const {
-  const Inode inode = durable_inode(sector.file);
-  const auto visible = visible_names_.find(sector.file);
-  return inode != kNoInode && visible != visible_names_.end() && visible->second == inode &&
-         settled(inode, sector.page);
+  return rests(sector) && !inodes_[durable_inode(sector.file)].durable[sector.page].empty();
 }
 
 std::vector<DiskSector> Disk::settled_sectors() const {
@@ -198,7 +200,7 @@ std::vector<DiskSector> Disk::settled_sectors() const {
 }
 
 void Disk::change(const DiskSector& sector, Page page) {
-  REEL_CHECK(settled(sector));
+  REEL_CHECK(rests(sector));
   File& file = inodes_[durable_inode(sector.file)];
   file.durable.set(sector.page, page);
   file.visible.set(sector.page, std::move(page));
@@ -208,12 +210,13 @@ void Disk::rot(const DiskSector& sector, FaultKind as) {
   const Page before = durable_page(sector);
   io::Buffer buffer = io::Buffer::allocate(io::kSectorBytes);
   std::memset(buffer.data(), 0, io::kSectorBytes);
-  std::memcpy(buffer.data(), before.data(), before.size());
+  std::ranges::copy(before.span(), buffer.data());
   const std::uint64_t number = damages_++;
   // Where something stands: damage to the zeros behind it is seen by nobody who does not look there.
-  const std::uint64_t blocks = (before.size() + kBlockBytes - 1) / kBlockBytes;
+  const std::uint64_t bytes = before.empty() ? io::kSectorBytes : before.size();
+  const std::uint64_t blocks = (bytes + kBlockBytes - 1) / kBlockBytes;
   const std::uint64_t at = draw(Choice::disk_fault, kRotBlock, number, blocks) * kBlockBytes;
-  const std::uint64_t used = std::min<std::uint64_t>(kBlockBytes, before.size() - at);
+  const std::uint64_t used = std::min<std::uint64_t>(kBlockBytes, bytes - at);
   const std::uint64_t bits = decisions_.bits({Choice::disk_fault, kRotBits, machine_, number});
   const std::uint64_t first = at + bits % used;
   buffer.data()[first] ^= std::byte{static_cast<unsigned char>(1 + (bits >> 32) % 255)};
@@ -243,8 +246,16 @@ void Disk::misdirect_write(const DiskSector& from, const DiskSector& to) {
 }
 
 void Disk::fail_reads(const DiskSector& sector) {
-  REEL_CHECK(settled(sector));
+  REEL_CHECK(rests(sector));
   inodes_[durable_inode(sector.file)].unreadable.emplace(sector.page, false);
+}
+
+std::vector<DiskSector> Disk::unreadable_sectors() const {
+  std::vector<DiskSector> sectors;
+  for (const auto& [name, inode] : visible_names_) {
+    for (const auto& [page, was_met] : inodes_[inode].unreadable) sectors.push_back({name, page});
+  }
+  return sectors;
 }
 
 void Disk::stale_once(const DiskSector& sector) {

@@ -501,6 +501,22 @@ TEST(Disk, DamageAtRestStaysUntilTheSectorIsWritten) {
   EXPECT_FALSE(bench.disk.in_this_life(FaultKind::disk_rot));
 }
 
+TEST(Disk, SectorsThatWereNeverWrittenGoBadToo) {
+  // Only what was written could be struck, though a reader of a whole zone meets the rest; or a write could leave the damage there.
+  Bench bench;
+  bench.durable_file(3);
+  ASSERT_TRUE(bench.disk.rests({"a", 0}) && !bench.disk.settled({"a", 0}));
+  EXPECT_FALSE(bench.disk.rests({"a", 3}));
+  bench.disk.rot({"a", 0});
+  bench.disk.fail_reads({"a", 1});
+  EXPECT_NE(bench.read(0, 1).data, page_of('\0'));
+  EXPECT_EQ(bench.read(1, 2).status, DiskStatus::io_error);
+  EXPECT_EQ(bench.disk.unreadable_sectors(), (std::vector<DiskSector>{{"a", 1}}));
+  bench.write(0, page_of('a', 2));
+  EXPECT_EQ(bench.read(0, 2).data, page_of('a', 2));
+  EXPECT_TRUE(bench.disk.unreadable_sectors().empty());
+}
+
 TEST(Disk, OnlySettledSectorsAreDamaged) {
   // A fault at rest could hit what a sync has not covered: then it would be a crash fault that nobody booked.
   Bench bench;

@@ -230,6 +230,8 @@ class Faults {
   void strike_sector(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void strike_among(const FaultProgram& program, std::uint64_t strike, io::NodeId node,
                     const DiskSector& first, std::uint64_t sectors);
+  void strike_spare(const FaultProgram& program, std::uint64_t strike, io::NodeId node,
+                    const DiskSector& first, std::uint64_t sectors, std::span<const DiskItem> items);
   bool damage(const FaultProgram& program, io::NodeId node, const DiskItem& item, const DiskSector& sector,
               std::span<const DiskItem> items, std::uint64_t draw);
   void rot_quorum(const FaultProgram& program, std::uint64_t strike);

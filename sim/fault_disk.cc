@@ -82,6 +82,9 @@ void Faults::strike_sector(const FaultProgram& program, std::uint64_t strike, io
     const std::uint64_t draw = strike * kTries + attempt;
     const DiskItem& item =
         items[world_.decisions().below({Choice::fault_target, place, number, draw}, items.size())];
+    if (attempt == 0)
+      strike_spare(program, strike, node, {item.file, 0}, disk.durable_pages(item.file), items);
+    if (disk_is_spoken_for(node)) return;
     const std::uint64_t within =
         world_.decisions().below({Choice::fault_target, place_of(program, 7), number, draw}, item.sectors);
     const DiskSector sector{item.file, item.first_sector + within};
@@ -100,6 +103,8 @@ void Faults::strike_among(const FaultProgram& program, std::uint64_t strike, io:
                         world_.decisions().one_in({Choice::fault_target, place_of(program, 7), 0, strike}, 3);
   const std::uint64_t end = first.page + sectors;
   const std::vector<DiskItem> all = items_of(node);
+  strike_spare(program, strike, node, first, sectors, all);
+  if (disk_is_spoken_for(node)) return;
   std::vector<DiskItem> items;
   std::ranges::copy_if(all, std::back_inserter(items), [&](const DiskItem& item) {
     return (item.bulk || anything) && item.file == first.file && item.first_sector < end &&
@@ -111,6 +116,26 @@ void Faults::strike_among(const FaultProgram& program, std::uint64_t strike, io:
   const DiskSector sector{item.file, std::max(item.first_sector, first.page)};
   if (world_.disk(node).settled(sector) && !damage(program, node, item, sector, all, strike))
     world_.counters().downgrade(program.kind);
+}
+
+// A sector that nothing hangs on is read with its neighbours all the same: it may fail them, or look as if it had been written. So a
+// quarter of these strikes first draws any of these sectors, and takes it if it is such a one. Rot only takes what was never
+// written: other bytes may be of a write that is yet to count.
+void Faults::strike_spare(const FaultProgram& program, std::uint64_t strike, io::NodeId node,
+                          const DiskSector& first, std::uint64_t sectors, std::span<const DiskItem> items) {
+  const bool rots = program.kind == FaultKind::disk_rot;
+  if ((!rots && program.kind != FaultKind::disk_latent) || !ledger_.knows_disks() || sectors == 0 ||
+      !world_.decisions().one_in({Choice::fault_target, place_of(program, 11), 0, strike}, 4))
+    return;
+  const ChoiceKey key{Choice::fault_target, place_of(program, 12), 0, strike};
+  const DiskSector sector{first.file, first.page + world_.decisions().below(key, sectors)};
+  const auto holds_it = [&sector](const DiskItem& item) {
+    return item.file == sector.file && sector.page >= item.first_sector &&
+           sector.page - item.first_sector < item.sectors;
+  };
+  const Disk& disk = world_.disk(node);
+  if (std::ranges::any_of(items, holds_it) || !disk.rests(sector) || (rots && disk.settled(sector))) return;
+  (void)damage(program, node, {sector.file, sector.page, 1, Exposure::masked}, sector, items, strike);
 }
 
 // False if the ledger refuses, or the fault cannot be done to this item.
@@ -136,8 +161,8 @@ bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem
   if (misreads(program.kind) && !misread_sectors_.emplace(node, sector.file, sector.page).second)
     return false;
   // Content that others hold comes back; that of two places that were mixed up is more than one.
-  const bool fetched = loss == LossClass::damage && item.exposure != Exposure::forgetful && item.bulk &&
-                       item.same != 0 && program.kind != FaultKind::disk_misdirect_write;
+  const bool fetched = loss == LossClass::damage && item.bulk && item.same != 0 &&
+                       program.kind != FaultKind::disk_misdirect_write;
   const bool granted =
       fetched && ledger_.grant_content({node, LossClass::content, program.kind}, item, everybody_);
   if (!granted && !ledger_.grant({node, loss, program.kind})) return false;

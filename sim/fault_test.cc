@@ -342,8 +342,8 @@ TEST(Faults, DamageSparesAQuorumAndRefusalsAreCounted) {
 void describe_as_forgetful(Disks& run) {
   run.ledger.describe_disks([&run](NodeId node) {
     std::vector<DiskItem> items;
-    for (const DiskSector& sector : run.world.disk(node).settled_sectors()) {
-      items.push_back({sector.file, sector.page, 1, Exposure::forgetful, 0, true});
+    for (const io::FileEntry& file : run.world.disk(node).files()) {
+      items.push_back({file.name, 0, file.size / io::kSectorBytes, Exposure::forgetful, 0, true});
     }
     return items;
   });
@@ -359,6 +359,25 @@ TEST(Faults, WhatShowsSparesNothing) {
     describe_as_forgetful(run);
     run.world.run_for(io::milliseconds(4500));
     EXPECT_GT(run.world.counters()[kind].fired, 0u) << name_of(kind);
+  }
+}
+
+TEST(Faults, WhatNothingHangsOnIsStruckToo) {
+  // Sectors that no item covers could be spared for ever, though whoever reads a whole file meets them; or their rot could cost a node.
+  for (const FaultKind kind : {FaultKind::disk_rot, FaultKind::disk_latent}) {
+    FaultProgram program = program_of(kind, 200, 4000);
+    program.mean = io::milliseconds(20);
+    Disks run(plan_of(program));
+    run.ledger.describe_disks([&run](NodeId node) {
+      std::vector<DiskItem> items;
+      for (const DiskSector& sector : run.world.disk(node).settled_sectors())
+        items.push_back({sector.file, sector.page, 1, Exposure::silent, 0, true});
+      return items;
+    });
+    run.world.run_for(io::milliseconds(4500));
+    EXPECT_GT(run.world.counters()[kind].fired, 0u) << name_of(kind);
+    EXPECT_EQ(std::ranges::any_of(kNodes, [&](NodeId node) { return run.ledger.lost(node); }),
+              kind == FaultKind::disk_latent);
   }
 }
 

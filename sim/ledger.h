@@ -67,7 +67,7 @@ struct DiskItem {
   std::uint64_t from = 0;
   std::uint64_t to = 0;
 };
-// The items of one node's disk as it is now, in a fixed order.
+// The items of one node's disk as it is now, in a fixed order. What none of them covers may become unreadable, or rot if it was never written.
 using DiskSurvey = std::function<std::vector<DiskItem>(io::NodeId)>;
 
 struct Booking {

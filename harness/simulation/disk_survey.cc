@@ -125,7 +125,7 @@ bool is_outlived(const IdentitySector& batch, const IdentitySector& with_records
 void survey_batch(const Batch& batch, Exposure identity, bool proven, std::vector<DiskItem>& items) {
   items.push_back({batch.file, batch.sector, 1, identity, 0, false});
   for (const journal::RecordIdentity& record : batch.content.records) {
-    if (record.kind != journal::RecordKind::entry) continue;
+    if (!has_body(record.kind)) continue;
     const std::uint64_t same = io::keyed_hash(
         record.group.value,
         {record.identity.index.value, record.identity.term.value, record.identity.checksum.low});
@@ -196,7 +196,41 @@ void survey_sealed(const sim::Disk& disk, std::vector<DiskItem>& items) {
   }
 }
 
+// As a process sees the file: a killed one may have left batches in the cache.
+bool hangs_on(const sim::Disk& disk, const DiskSector& at, std::span<const DiskSector> unreadable) {
+  const std::vector<std::byte> content = disk.visible(at.file).value();
+  const std::uint64_t last = content.size() / kSectorBytes - 1;
+  const auto sector = [&](std::uint64_t page) {
+    const bool fails = std::ranges::count(unreadable, DiskSector{at.file, page}) > 0;
+    return std::span(content).subspan(page * kSectorBytes, fails ? 0 : kSectorBytes);
+  };
+  const auto header_at = [&](std::uint64_t page) {
+    const auto found = journal::decode_file_header(sector(page));
+    return found && found->file_sequence == journal::sequence_of(at.file) ? std::optional(*found)
+                                                                          : std::nullopt;
+  };
+  const auto header = header_at(0) ? header_at(0) : header_at(last);
+  if (!header) return true;
+  const std::uint64_t slots = header->geometry.identity_sectors;
+  if (at.page == 0 || at.page > slots) return false;
+  if (at.page <= journal::kBatchesInFlightMax) return true;
+  for (std::uint64_t page = at.page - journal::kBatchesInFlightMax; page <= slots; ++page) {
+    if (sector(page).empty()) continue;
+    const auto batch = journal::decode_identity_sector(sector(page));
+    if (batch ? batch->file_sequence > header->recycled : batch.error() != journal::DecodeError::empty)
+      return true;
+  }
+  return false;
+}
+
 }  // namespace
+
+bool journal_hangs_on_what_is_unreadable(const sim::Disk& disk) {
+  const std::vector<DiskSector> unreadable = disk.unreadable_sectors();
+  return std::ranges::any_of(unreadable, [&](const DiskSector& at) {
+    return journal::sequence_of(at.file) != 0 && hangs_on(disk, at, unreadable);
+  });
+}
 
 std::vector<DiskItem> survey_disk(const sim::Disk& disk) {
   std::vector<DiskItem> items;

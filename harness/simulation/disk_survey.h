@@ -22,4 +22,8 @@ namespace reel::harness {
 // In order of name and place. Sectors that nothing hangs on are left out.
 [[nodiscard]] std::vector<sim::DiskItem> survey_disk(const sim::Disk& disk);
 
+// Could a boot miss something for a sector of a journal file that cannot be read? Not for a body, which peers have; nor for a header
+// with a copy; nor for an identity slot further from the used ones than batches can be in flight.
+[[nodiscard]] bool journal_hangs_on_what_is_unreadable(const sim::Disk& disk);
+
 }  // namespace reel::harness

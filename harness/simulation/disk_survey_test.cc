@@ -229,6 +229,30 @@ TEST(DiskSurvey, KnowsAJournalWhoseFrontIsGone) {
   EXPECT_LE(forgotten, 2u);
 }
 
+// An unreadable sector could excuse any stop at all; or a node could be blamed that rightly does not start.
+TEST(DiskSurvey, SaysWhichUnreadableSectorsStopABoot) {
+  std::size_t stops = 0, boots = 0;
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    Stopped stopped(seed);
+    for (const io::FileEntry& file : stopped.disk().files()) {
+      if (journal::sequence_of(file.name) < stopped.front.file_sequence) continue;
+      const std::uint64_t pages = file.size / io::kSectorBytes;
+      for (std::uint64_t page = 0; page < pages; page += 1 + pages / 40) {
+        sim::Disk disk = stopped.disk();
+        if (!disk.rests({file.name, page})) continue;
+        disk.fail_reads({file.name, page});
+        const auto recovered = stopped.boot_with(disk);
+        ++(recovered ? boots : stops);
+        EXPECT_EQ(explains(disk, "node.stopped_by.device_error"), !recovered) << file.name << " " << page;
+        if (recovered) continue;
+        EXPECT_STREQ(verdict_of_stop(recovered.error().text), "node.stopped_by.device_error");
+      }
+    }
+  }
+  EXPECT_GT(stops, 20u);
+  EXPECT_GT(boots, 20u);
+}
+
 // A stop that nothing explains could be excused by what happened to another disk, or long ago.
 TEST(Stopping, ExplainsByThisDiskAndThisLife) {
   Stopped stopped(4);

@@ -96,6 +96,7 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::disk_misdirect_write, "group.body_damaged", kNamesItsCause},
     {FaultKind::disk_misdirect_read, "group.body_not_what_it_should_be", kNamesItsCause},
     {FaultKind::disk_latent, "group.read_failed", kNamesItsCause},
+    {FaultKind::disk_latent, "journal.unreadable", kNamesItsCause},
     {FaultKind::disk_eio, "group.read_failed", kNamesItsCause},
     {FaultKind::disk_lost_write, "node.stopped_by.damage", kNamesItsCause},
     {FaultKind::disk_misdirect_write, "node.stopped_by.misplaced_bytes", kNamesItsCause},

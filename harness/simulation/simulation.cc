@@ -329,6 +329,11 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
     return oracles().complain("node-halted", "node " + std::to_string(node.value) + " stopped: " + stop.why);
   }
   if (is_for_lack_of_a_state(verdict)) lost_its_state(node);
+  if (stop.code == node::StopCode::damaged && !ledger_.lost(node)) {
+    return oracles().complain(
+        "needless-stop",
+        "node " + std::to_string(node.value) + " gives up a directory that it could go on with: " + stop.why);
+  }
   sim::CrashOrder order;
   // What it held is lost then, also if only a read had gone wrong; so the core that heals is left alone.
   const bool is_advised =

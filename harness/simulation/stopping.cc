@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "harness/simulation/disk_survey.h"
+
 namespace reel::harness {
 namespace {
 
@@ -65,7 +67,6 @@ struct Explanation {
 constexpr Explanation kExplanations[] = {
     {FaultKind::disk_rot, kDamage, true},
     {FaultKind::disk_rot_quorum, kDamage, true},
-    {FaultKind::disk_latent, kDevice, true},
     {FaultKind::disk_latent, kNoCopy, true},  // a crash tore its twin: it may be the newest
     {FaultKind::disk_misdirect_write, kDamage, true},
     {FaultKind::disk_misdirect_write, kMisplaced, true},
@@ -119,6 +120,7 @@ const char* verdict_of_stop(std::string_view sentence) {
 bool is_for_lack_of_a_state(std::string_view verdict) { return verdict == kNoSnapshot; }
 
 bool explains(const sim::Disk& disk, std::string_view verdict) {
+  if (verdict == kDevice && journal_hangs_on_what_is_unreadable(disk)) return true;
   return std::ranges::any_of(
       kExplanations, [&](const Explanation& one) { return verdict == one.verdict && has_met(disk, one); });
 }

@@ -12,7 +12,7 @@ bool is_header(const Geometry& geometry, std::uint64_t offset) {
   return offset == 0 || offset == geometry.header_copy_at();
 }
 
-// Where no batch was written, or a crash left none, all that matters is that a boot can read the sector.
+// Where no batch was written, or a crash left none, all that matters is that a boot can read the sector when batches come near.
 bool holds(const Journal::Zone& zone, std::uint64_t offset, std::span<const std::byte> sector,
            const Stamp& stamp) {
   if (is_header(zone.geometry, offset)) {

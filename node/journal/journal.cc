@@ -216,7 +216,8 @@ Journal::Impl::Impl(const Options& options, const Stamp& stamp, Recovered recove
   for (const JournalFile& file : files_) file_bytes_ += file.geometry.file_bytes;
   for (auto& [group, log] : recovered.groups) {
     for (const Damage& damage : log.damages) {
-      if (damage.undecided) undecided_.emplace(std::pair(group, damage.index), damage.lsn);
+      if (damage.undecided || damage.unreadable)
+        undecided_.emplace(std::pair(group, damage.index), damage.lsn);
     }
     Places places{log.first, {log.locations.begin(), log.locations.end()}, log.last_lsn, {}};
     places.starts = std::move(log.starts);

@@ -109,6 +109,8 @@ struct Damage {
   // Above the synced mark: its body never became whole, so it was perhaps never acknowledged. Else it was, and rotted.
   bool undecided = false;
   Lsn lsn;  // of its record
+  // The device did not give it. So it may have been acknowledged, and is not undecided; but a later boot may find that it is.
+  bool unreadable = false;
   bool operator==(const Damage&) const = default;
 };
 
@@ -162,7 +164,7 @@ struct RecoveryError {
     not_empty,        // Formatter only: something is there already
     foreign,          // another cluster's, another node's, or another file's bytes
     rot,              // acknowledged bytes are damaged
-    unreadable,       // superblock, hard state or manifest without a readable copy
+    unreadable,       // a table without a readable copy, or an identity sector that may count
     unsupported,      // a newer format
     io,               // the device said no
     inconsistent,     // valid records that contradict each other
@@ -202,6 +204,8 @@ struct Recovered {
   std::uint64_t damaged_identities =
       0;                       // sectors of identity zones that are neither empty nor whole: torn, once
   std::uint64_t misreads = 0;  // what was whole only when it was read again
+  std::uint64_t unreadable =
+      0;  // bodies, and identity sectors that nothing hangs on, which the device did not give
   std::uint64_t half_made_files = 0;  // that a crash left, and that are removed now: 0 or 1
   Incarnation last_life;              // the newest life that any batch names; 0: there is none
 };
@@ -217,7 +221,7 @@ struct Recovered {
 //
 // Bodies that are not whole become damages of their group's log: the group's consensus brings them back, or rules them
 // out. An UNDECIDED record stays one at every later boot, because the mark is held below it until it is repaired or cut
-// (recovery.md, correction 1).
+// (recovery.md, correction 1). Likewise below one that the device does not give.
 //
 // Deviations of this version from the verdict: acknowledged identities that are lost, and an uncertain head, refuse the
 // start.

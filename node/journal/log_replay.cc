@@ -73,9 +73,14 @@ std::optional<std::string> LogReplay::repair(const RecordIdentity& record, Locat
   const std::uint64_t position = index - log_.first;
   if (index < log_.first || position >= log_.entries.size() || log_.entries[position] != record.identity)
     return "a repair is of another entry than its group's log has";
+  const auto known = std::ranges::find(log_.damages, index, &Damage::index);
+  if (damage && damage->unreadable && known != log_.damages.end()) {
+    known->undecided = false;  // the repair may have been whole, and the entry acknowledged since
+    known->unreadable = true;
+  }
   if (damage) return std::nullopt;  // it came to nothing: the old place counts, whatever is there
   log_.locations[position] = at;
-  std::erase_if(log_.damages, [index](const Damage& known) { return known.index == index; });
+  if (known != log_.damages.end()) log_.damages.erase(known);
   return std::nullopt;
 }
 

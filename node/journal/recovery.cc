@@ -13,6 +13,8 @@ namespace {
 using Code = RecoveryError::Code;
 
 constexpr std::size_t kReadsInFlightMax = 8;
+// Identities and bodies. With more of them it is the device that fails, and each failure may take it seconds.
+constexpr std::uint64_t kUnreadableMax = 64;
 
 // One batch as found in an identity zone.
 struct Found {
@@ -20,7 +22,7 @@ struct Found {
   std::uint32_t slot = 0;
   IdentitySector sector;
   bool superseded = false;
-  std::vector<bool> bad{};  // by record: its body was read, and is not whole; empty: none is
+  std::map<std::size_t, BodyState> flaws{};  // by record: bodies that were read, and are bad or unreadable
 };
 
 // The history that the zones tell: each batch names the one that it follows; a later life that follows an
@@ -46,7 +48,7 @@ class Chain {
     kept_.push_back(&batch);
     return std::nullopt;
   }
-  std::vector<Found*>& kept() { return kept_; }
+  const std::vector<Found*>& kept() const { return kept_; }
   Lsn reach() const { return kept_.empty() ? follows_.reach : kept_.back()->sector.reach(); }
   Checksum last() const { return kept_.empty() ? follows_.checksum : kept_.back()->sector.checksum; }
   // The last one before this file.
@@ -109,6 +111,7 @@ class Recovery::Impl {
     bool unused = false;
     bool wrong = false;
     bool believed = false;
+    bool unreadable = false;
   };
   struct File {
     std::string name;
@@ -132,6 +135,7 @@ class Recovery::Impl {
 
   void submit(Op op, node::DiskQueue& out);
   bool retried(const Op& op, const io::DiskResult& result, node::DiskQueue& out);
+  bool goes_on_without(const Op& op, node::DiskQueue& out);
   bool doubted(const Op& op, bool is_whole);
   void advance(node::DiskQueue& out);
   void feed_reads(node::DiskQueue& out);
@@ -144,11 +148,15 @@ class Recovery::Impl {
   void on_zone(const Op& op, const io::DiskResult& result);
   void on_identity(std::size_t file, std::uint32_t slot, std::span<const std::byte> sector);
   bool believed(File& file, std::uint32_t slot, const std::expected<IdentitySector, DecodeError>& batch);
+  void on_unreadable_zone(const Op& op);
   bool read_doubted_slots(node::DiskQueue& out);
+  void check_unreadable_slots();
   void link(node::DiskQueue& out);
   bool outlived();
   void read_bodies(node::DiskQueue& out);
   void on_bodies(const Op& op, const io::DiskResult& result);
+  void on_unreadable_bodies(const Op& op);
+  std::vector<std::size_t> records_of(const Op& op) const;
   std::optional<Damage> damage_of(const Found& batch, std::size_t i) const;
   void count_cuts();
   void build_logs();
@@ -207,7 +215,7 @@ void Recovery::Impl::feed_reads(node::DiskQueue& out) {
   }
 }
 
-// Reads are idempotent: a device error is asked again before it counts. Of a header, then, its copy is read.
+// Reads are idempotent: a device error is asked again before it counts.
 bool Recovery::Impl::retried(const Op& op, const io::DiskResult& result, node::DiskQueue& out) {
   const bool short_read =
       op.verb == io::DiskVerb::read && result.status == io::DiskStatus::ok && result.data.size() != op.length;
@@ -219,16 +227,31 @@ bool Recovery::Impl::retried(const Op& op, const io::DiskResult& result, node::D
     submit(next, out);
     return true;
   }
-  if (step_ == Step::reading_headers && op.offset == 0 && files_[op.file].size % kSectorBytes == 0) {
-    files_[op.file].header_unread = true;
-    submit(Op{io::DiskVerb::read, op.file, files_[op.file].size - kSectorBytes, kSectorBytes, 0, 0}, out);
-    return true;
-  }
+  if (goes_on_without(op, out)) return true;
   const std::string where = op.file < files_.size() ? " of " + files_[op.file].name : "";
   fail(Code::io,
        std::string("recovery: ") + io::name_of(op.verb) + where + " failed (" +
            (short_read ? "short" : io::name_of(result.status)) + ")",
        kCheckTheDevice);
+  return true;
+}
+
+// What the device does not give: a header has its copy, and a long read is narrowed down to what is at fault.
+bool Recovery::Impl::goes_on_without(const Op& op, node::DiskQueue& out) {
+  if (step_ == Step::reading_headers && op.offset == 0 && files_[op.file].size % kSectorBytes == 0) {
+    files_[op.file].header_unread = true;
+    reads_.push_back(
+        Op{io::DiskVerb::read, op.file, files_[op.file].size - kSectorBytes, kSectorBytes, 0, 0});
+  } else if (step_ == Step::reading_zones) {
+    on_unreadable_zone(op);
+  } else if (step_ == Step::reading_bodies) {
+    on_unreadable_bodies(op);
+  } else {
+    return false;
+  }
+  if (recovered_.unreadable > kUnreadableMax) return false;
+  feed_reads(out);
+  advance(out);
   return true;
 }
 
@@ -326,7 +349,9 @@ void Recovery::Impl::fail_at(Code code, const std::string& what, std::size_t fil
   const char* advice = code == Code::foreign       ? "give this node its own data directory back"
                        : code == Code::unsupported ? "start the version of Reel that wrote it, or a newer one"
                                                    : kMakeAnew;
-  fail(code, files_[file].name + " at byte " + std::to_string(offset) + ": " + what, advice);
+  const std::string first = code == Code::unreadable ? kDeviceFirst : "";
+  fail(code, files_[file].name + " at byte " + std::to_string(offset) + ": " + what,
+       (first + advice).c_str());
 }
 
 // ---- files and their headers
@@ -510,6 +535,17 @@ bool Recovery::Impl::believed(File& file, std::uint32_t slot,
   return looks.believed;
 }
 
+void Recovery::Impl::on_unreadable_zone(const Op& op) {
+  if (op.length > kSectorBytes) {
+    for (std::uint64_t end = op.offset + op.length; end > op.offset; end -= kSectorBytes)
+      reads_.push_back(Op{io::DiskVerb::read, op.file, end - kSectorBytes, kSectorBytes, 0, 0});
+    return;
+  }
+  Looks& looks = files_[op.file].looks[op.offset / kSectorBytes - 1];
+  looks.believed = looks.unreadable = true;
+  ++recovered_.unreadable;
+}
+
 // A stale read of the last batch looks like the journal's end. No batch lies further behind the one before it than can be in flight:
 // the rest of a zone is read once. True if something is read.
 bool Recovery::Impl::read_doubted_slots(node::DiskQueue& out) {
@@ -545,6 +581,8 @@ void Recovery::Impl::link(node::DiskQueue& out) {
     before = &batch;
     if (auto problem = chain_.add(batch)) return fail_at(Code::inconsistent, *problem, batch.file, offset);
   }
+  check_unreadable_slots();
+  if (step_ == Step::done) return;
   // What lies behind the last kept batch: only a cut, or something that was acknowledged?
   Evidence missing;
   missing.identity = IdentityState::missing;
@@ -560,6 +598,23 @@ void Recovery::Impl::link(node::DiskQueue& out) {
                 kMakeAnew);
   }
   read_bodies(out);
+}
+
+// No crash makes a sector unreadable, so nothing says that it was torn (recovery.md, correction 5). But the chain proves that what
+// lies before its end is void, and no batch is further from a used slot than can be in flight.
+void Recovery::Impl::check_unreadable_slots() {
+  const Found* const last = chain_.kept().empty() ? nullptr : chain_.kept().back();
+  for (std::size_t i = last == nullptr ? 0 : last->file; i < files_.size(); ++i) {
+    const File& file = files_[i];
+    const auto end =
+        std::min<std::size_t>(file.looks.size(), file.journal.identities_used + kBatchesInFlightMax);
+    for (std::uint32_t slot = last != nullptr && i == last->file ? last->slot : 0; slot < end; ++slot) {
+      if (!file.looks[slot].unreadable) continue;
+      return fail_at(Code::unreadable,
+                     "acknowledged records may hang on a sector that cannot be read (I/O error)", i,
+                     file.journal.geometry.identity_at(slot));
+    }
+  }
 }
 
 // Is a batch there that was formed when what follows the last kept one was durable? The marks say so, too, unless they are held below
@@ -601,23 +656,51 @@ void Recovery::Impl::read_bodies(node::DiskQueue& out) {
   feed_reads(out);
 }
 
-void Recovery::Impl::on_bodies(const Op& op, const io::DiskResult& result) {
-  Found& batch = *chain_.kept()[op.batch];
-  const std::vector<bool> was_bad = std::exchange(batch.bad, {});
+// Those of its batch whose bodies a read is for; a second look is for those that the first one found fault with.
+std::vector<std::size_t> Recovery::Impl::records_of(const Op& op) const {
+  const Found& batch = *chain_.kept()[op.batch];
+  std::vector<std::size_t> records;
   for (std::size_t i = 0; i < batch.sector.records.size(); ++i) {
     const RecordIdentity& record = batch.sector.records[i];
-    if (!has_body(record.kind) || (op.second_look && !was_bad[i])) continue;
+    const bool is_read = record.body_offset >= op.offset && record.body_offset < op.offset + op.length;
+    if (has_body(record.kind) && is_read && (!op.second_look || batch.flaws.contains(i)))
+      records.push_back(i);
+  }
+  return records;
+}
+
+void Recovery::Impl::on_bodies(const Op& op, const io::DiskResult& result) {
+  Found& batch = *chain_.kept()[op.batch];
+  bool is_whole = true;
+  for (const std::size_t i : records_of(op)) {
+    const RecordIdentity& record = batch.sector.records[i];
     const Bytes bytes = result.data.slice(record.body_offset - op.offset, record_bytes(record.identity.size));
     const Location at{batch.sector.file_sequence, record.body_offset};
     const auto payload = verify_record(bytes, batch.sector.stamp, record.group, record.identity, at);
     const auto header = decode_record_header(bytes.span());
     const bool valid = payload && header && header->stamp == batch.sector.stamp &&
                        header->batch == batch.sector.batch && header->lsn == batch.sector.first_lsn + i;
+    batch.flaws.erase(i);
     if (valid) continue;
-    batch.bad.resize(batch.sector.records.size(), false);
-    batch.bad[i] = true;
+    batch.flaws[i] = BodyState::bad;
+    is_whole = false;
   }
-  (void)doubted(op, batch.bad.empty());
+  (void)doubted(op, is_whole);
+}
+
+void Recovery::Impl::on_unreadable_bodies(const Op& op) {
+  Found& batch = *chain_.kept()[op.batch];
+  for (const std::size_t i : records_of(op)) {
+    const RecordIdentity& record = batch.sector.records[i];
+    const std::uint64_t bytes = record_bytes(record.identity.size);
+    if (bytes < op.length) {
+      reads_.push_back(
+          Op{io::DiskVerb::read, op.file, record.body_offset, bytes, op.batch, 0, op.second_look});
+    } else {
+      batch.flaws[i] = BodyState::unreadable;
+      ++recovered_.unreadable;
+    }
+  }
 }
 
 bool Recovery::Impl::committed(const RecordIdentity& record) const {
@@ -627,18 +710,20 @@ bool Recovery::Impl::committed(const RecordIdentity& record) const {
 
 // What a body that is not whole says of its record; nothing if it is whole, or was not read.
 std::optional<Damage> Recovery::Impl::damage_of(const Found& batch, std::size_t i) const {
-  if (batch.bad.empty() || !batch.bad[i]) return std::nullopt;
+  const auto flaw = batch.flaws.find(i);
+  if (flaw == batch.flaws.end()) return std::nullopt;
   const RecordIdentity& record = batch.sector.records[i];
   const Lsn lsn = batch.sector.first_lsn + i;
   Evidence evidence;
   evidence.identity = IdentityState::valid;
-  evidence.body = BodyState::bad;
+  evidence.body = flaw->second;
   evidence.chained = true;
   evidence.at_or_below_mark = lsn <= mark_;
   evidence.committed = committed(record);
   const Verdict verdict = judge(evidence);
   REEL_ASSERT(verdict == Verdict::undecided || verdict == Verdict::rot_identity_known);
-  return Damage{record.identity.index, verdict == Verdict::undecided, lsn};
+  return Damage{record.identity.index, verdict == Verdict::undecided, lsn,
+                flaw->second == BodyState::unreadable};
 }
 
 // Behind the last kept batch lies what was cut now; before it, what an earlier boot has cut already.

@@ -432,22 +432,23 @@ TEST(Recovery, ContradictionsAreRefused) {
 TEST(Recovery, DeviceErrorsAreAskedAgainAndThenRefused) {
   const TestDisk::Image image = four_batches().disk.image();
   for (const std::uint64_t lasting : {1u, 2u, 1000u}) {
-    for (const std::uint64_t offset : {kIdentity * kSectorBytes, (kBody + 3) * kSectorBytes}) {
+    for (const std::uint64_t sector : {kIdentity, kBody + 3}) {
       TestDisk disk(image);
       std::uint64_t failures = 0;
       disk.fault = [&](const io::DiskRequest& request) {
-        const bool hit = request.verb == io::DiskVerb::read && request.offset == offset && failures < lasting;
+        const bool hit = request.verb == io::DiskVerb::read && request.offset == sector * kSectorBytes &&
+                         failures < lasting;
         failures += hit ? 1 : 0;
         return hit ? io::DiskStatus::io_error : io::DiskStatus::ok;
       };
       node::DiskQueue queue;
       const auto recovered = recover(disk, queue, small_options(), 2);
-      ASSERT_EQ(recovered.has_value(), lasting < 3);
-      if (recovered) {
-        EXPECT_EQ(entries(recovered), 4u);
-      } else {
-        EXPECT_EQ(recovered.error().code, Code::io);
+      if (lasting >= 3 && sector == kIdentity) {
+        EXPECT_EQ(recovered.error().code, Code::unreadable);
+        continue;
       }
+      EXPECT_EQ(entries(recovered), 4u);
+      EXPECT_EQ(damages(recovered).size(), lasting < 3 ? 0u : 1u);
     }
   }
   for (const io::DiskVerb verb : {io::DiskVerb::write, io::DiskVerb::sync, io::DiskVerb::sync_directory}) {
@@ -475,6 +476,93 @@ TEST(Recovery, AnUnreadableHeaderHasACopy) {
     ASSERT_EQ(recovered.has_value(), has_copy);
     EXPECT_TRUE(has_copy ? entries(recovered) == 4 : recovered.error().code == Code::io);
   }
+}
+
+TestDisk with_unreadable(const TestDisk::Image& image, const std::string& name, std::uint64_t first,
+                         std::uint64_t count = 1) {
+  TestDisk disk(image);
+  for (std::uint64_t sector = first; sector < first + count; ++sector) disk.fail_reads(name, sector);
+  return disk;
+}
+
+// Could an unreadable sector stop a node though nothing hangs on it, or its peers have it; or take more along than its own entry; or
+// pass for a torn one? Each sector of the journal in turn.
+TEST(Recovery, AnUnreadableSectorCostsWhatHangsOnItAndNoMore) {
+  Options options = small_options();
+  options.identity_sectors = 32;
+  Life life(formatted(options), options, 1);
+  life.append(GroupId(1), 1000);
+  life.settle();
+  for (int i = 0; i < 3; ++i)
+    life.append(GroupId(1), kSectorBytes);  // one batch above the mark; two sectors each
+  life.settle();
+  ASSERT_EQ(life.journal->files(), 2u);
+  const std::uint64_t tail = life.journal->find(GroupId(1), Index(2))->offset / kSectorBytes;
+  for (const std::uint64_t file : {1u, 2u}) {
+    const std::uint64_t used = file == 1 ? 3 : 0;
+    for (std::uint64_t sector = 0; sector < options.file_bytes / kSectorBytes; ++sector) {
+      SCOPED_TRACE(file_name(file) + ", sector " + std::to_string(sector));
+      const Life next(with_unreadable(life.disk.image(), file_name(file), sector), options, 2);
+      ASSERT_EQ(next.error.has_value(),
+                sector >= kIdentity && sector < kIdentity + used + kBatchesInFlightMax);
+      if (next.error) {
+        EXPECT_EQ(next.error->code, Code::unreadable);
+        EXPECT_TRUE(says_what_its_code_says(*next.error) && next.error->text.contains(kDeviceFirst));
+        continue;
+      }
+      EXPECT_EQ(next.logs, life.logs);
+      std::vector<Damage> expected;
+      if (file == 1 && sector >= tail && sector < tail + 6) {
+        const TestRecord& record = life.written[1 + (sector - tail) / 2];
+        expected.push_back({record.identity.index, false, record.lsn, true});
+      }
+      EXPECT_EQ(next.recovered.groups.at(GroupId(1)).damages, expected);
+    }
+  }
+}
+
+// Could a slot that a crash left void stop a later life, when it cannot be read any more?
+TEST(Recovery, AnUnreadableSlotThatTheChainPassesIsVoid) {
+  TestDisk::Image image = four_batches().disk.image();
+  flip(image, kFirst, kIdentity + 4);
+  Life life(image, small_options(), 2);
+  life.append(GroupId(1), 10);
+  life.settle();
+  const Life next(with_unreadable(life.disk.image(), kFirst, kIdentity + 4), small_options(), 3);
+  EXPECT_EQ(next.logs, life.logs);
+}
+
+// Could a torn body that one boot cannot read pass for acknowledged ever after; or an entry count as never whole, though its repair may be?
+TEST(Recovery, AnUnreadableBodyIsJudgedAgainWhenItCanBeRead) {
+  const Life before = four_batches();
+  TestDisk::Image image = before.disk.image();
+  flip(image, kFirst, kBody + 3);
+  Life blind(with_unreadable(image, kFirst, kBody + 3), small_options(), 2);
+  blind.append(GroupId(1), 100);
+  blind.settle();
+  blind.journal->mark_synced(blind.queue);
+  blind.settle();
+  Life seeing(blind.disk.image(), small_options(), 3);
+  EXPECT_TRUE(seeing.recovered.groups.at(GroupId(1)).damages.at(0).undecided);
+  const TestRecord& wanted = before.written[3];
+  seeing.journal->repair(GroupId(1), wanted.identity,
+                         BodyBuilder::copy_of(std::as_bytes(std::span(wanted.payload))));
+  seeing.settle();
+  const std::uint64_t repair = seeing.journal->find(GroupId(1), Index(4))->offset / kSectorBytes;
+  const Life last(with_unreadable(seeing.disk.image(), kFirst, repair), small_options(), 4);
+  EXPECT_EQ(last.recovered.groups.at(GroupId(1)).damages,
+            (std::vector<Damage>{{Index(4), false, wanted.lsn, true}}));
+}
+
+// Could a device that gives next to nothing be asked sector by sector for hours, or cost the directory?
+TEST(Recovery, ManyUnreadableSectorsAreTheDevice) {
+  Options options = small_options();
+  options.file_bytes *= 4;
+  options.identity_sectors = 200;
+  Life life(formatted(options), options, 1);
+  EXPECT_FALSE(Life(with_unreadable(life.disk.image(), kFirst, 100, 64), options, 2).error.has_value());
+  EXPECT_EQ(Life(with_unreadable(life.disk.image(), kFirst, 100, 65), options, 2).error.value().code,
+            Code::io);
 }
 
 // Could a node whose first file never took a whole batch refuse its own superblock, once that file is given back?

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -107,6 +108,10 @@ class TestDisk {
     const Inode inode = visible_names_.at(name);
     visible_.at(inode).sectors[sector] = durable_.at(inode).sectors[sector] = content;
   }
+  // Every read that touches this sector fails.
+  void fail_reads(const std::string& name, std::uint64_t sector) {
+    unreadable_.emplace(visible_names_.at(name), sector);
+  }
   // As a reader sees it now.
   Image image() const {
     Image image;
@@ -163,10 +168,18 @@ class TestDisk {
     REEL_CHECK(length == request.length && sector * io::kSectorBytes <= visible_.at(inode).size);
   }
 
+  bool meets_unreadable(const io::DiskRequest& read) const {
+    const Inode inode = handles_.at(read.file);
+    return unreadable_.lower_bound({inode, read.offset / io::kSectorBytes}) !=
+           unreadable_.lower_bound({inode, (read.offset + read.length) / io::kSectorBytes});
+  }
+
   io::DiskResult carry_out(const Pending& pending) {
     const io::DiskRequest& request = pending.request;
     io::DiskResult result{request.op, request.verb, request.file, io::DiskStatus::ok, 0, {}, {}};
     if (fault) result.status = fault(request);
+    if (request.verb == io::DiskVerb::read && meets_unreadable(request))
+      result.status = io::DiskStatus::io_error;
     if (result.status != io::DiskStatus::ok) return result;
     ++completions_;
     switch (request.verb) {
@@ -269,6 +282,7 @@ class TestDisk {
   std::map<std::string, Inode> visible_names_;
   std::map<io::FileId, Inode> handles_;
   std::vector<Pending> pending_;
+  std::set<std::pair<Inode, std::uint64_t>> unreadable_;
   std::vector<Unit> units_;
   std::uint64_t completions_ = 0;
   Inode last_inode_ = 0;

@@ -5,13 +5,17 @@ namespace {
 
 Verdict judge_acknowledged(const Evidence& evidence) {
   if (evidence.identity != IdentityState::valid) return Verdict::rot_identity_unknown;
-  return evidence.body == BodyState::bad ? Verdict::rot_identity_known : Verdict::intact;
+  const bool damaged = evidence.body == BodyState::bad || evidence.body == BodyState::unreadable;
+  return damaged ? Verdict::rot_identity_known : Verdict::intact;
 }
 
 Verdict judge_unacknowledged(const Evidence& evidence) {
   if (!evidence.chained) return Verdict::dead;
   const bool whole = evidence.body == BodyState::valid;
-  if (evidence.identity == IdentityState::valid) return whole ? Verdict::intact : Verdict::undecided;
+  if (evidence.identity == IdentityState::valid) {
+    if (evidence.body == BodyState::unreadable) return Verdict::rot_identity_known;
+    return whole ? Verdict::intact : Verdict::undecided;
+  }
   if (whole && evidence.in_last_batch) return Verdict::rewrite_identity;
   return evidence.identity == IdentityState::damaged ? Verdict::uncertain_head : Verdict::torn;
 }

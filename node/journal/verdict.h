@@ -16,7 +16,8 @@ enum class IdentityState : std::uint8_t {
 enum class BodyState : std::uint8_t {
   valid,
   bad,
-  unread,  // nobody looked, or nobody knows where
+  unreadable,  // the device does not give it: no crash does that, and it may be whole
+  unread,      // nobody looked, or nobody knows where
 };
 
 struct Evidence {
@@ -49,7 +50,8 @@ enum class Verdict : std::uint8_t {
 //    alone proves nothing (correction 1), for some are in flight together; only one so much later does that they cannot have
 //    been. Rot needs no neighbours: it is rot also when something before it is missing.
 // 3. not acknowledged and not chained: dead, since a cut discards everything after it.
-// 4. not acknowledged, identity valid: intact if the body was read and is valid, else undecided.
+// 4. not acknowledged, identity valid: intact if the body was read and is valid; rot if it is unreadable, since nothing says
+//    that it was not acknowledged; else undecided.
 // 5. not acknowledged, identity gone: a valid body of the last batch is kept (rewrite_identity); otherwise
 //    damage that no crash explains makes the head uncertain (correction 5), and all the rest is torn.
 [[nodiscard]] Verdict judge(const Evidence& evidence);

@@ -33,6 +33,11 @@ const std::vector<Rule> kRules{
     {"acknowledged, body damaged",
      [](const Evidence& e) { return acknowledged(e) && known(e) && e.body == BodyState::bad; },
      Verdict::rot_identity_known},
+    {"the device does not give the body",
+     [](const Evidence& e) {
+       return (acknowledged(e) || in_doubt(e)) && known(e) && e.body == BodyState::unreadable;
+     },
+     Verdict::rot_identity_known},
     {"acknowledged, identity gone", [](const Evidence& e) { return acknowledged(e) && !known(e); },
      Verdict::rot_identity_unknown},
     {"behind a cut, never acknowledged",
@@ -41,7 +46,9 @@ const std::vector<Rule> kRules{
      [](const Evidence& e) { return in_doubt(e) && known(e) && e.body == BodyState::valid; },
      Verdict::intact},
     {"in doubt, body not proven",
-     [](const Evidence& e) { return in_doubt(e) && known(e) && e.body != BodyState::valid; },
+     [](const Evidence& e) {
+       return in_doubt(e) && known(e) && (e.body == BodyState::bad || e.body == BodyState::unread);
+     },
      Verdict::undecided},
     {"in doubt, last batch, only the identity gone",
      [](const Evidence& e) { return in_doubt(e) && !known(e) && keepable(e); }, Verdict::rewrite_identity},
@@ -56,7 +63,7 @@ const std::vector<Rule> kRules{
 std::vector<Evidence> all_evidence() {
   std::vector<Evidence> all;
   for (const auto identity : {IdentityState::valid, IdentityState::missing, IdentityState::damaged}) {
-    for (const auto body : {BodyState::valid, BodyState::bad, BodyState::unread}) {
+    for (const auto body : {BodyState::valid, BodyState::bad, BodyState::unreadable, BodyState::unread}) {
       for (unsigned bits = 0; bits < 64; ++bits) {
         all.push_back({identity, body, (bits & 1) != 0, (bits & 2) != 0, (bits & 4) != 0, (bits & 8) != 0,
                        (bits & 16) != 0, (bits & 32) != 0});
@@ -78,7 +85,7 @@ TEST(Verdict, EveryCombinationMeetsExactlyOneRule) {
     EXPECT_EQ(judge(evidence), matching[0]->verdict) << matching[0]->text << ": " << name_of(judge(evidence));
     given.insert(judge(evidence));
   }
-  EXPECT_EQ(all_evidence().size(), 576u);
+  EXPECT_EQ(all_evidence().size(), 768u);
   EXPECT_EQ(given.size(), 8u);  // every verdict is reachable
 }
 
@@ -96,7 +103,9 @@ TEST(Verdict, AcknowledgedIsNeverDiscarded) {
 // starting?
 TEST(Verdict, PowerLossAloneNeverStopsANode) {
   for (const Evidence& evidence : all_evidence()) {
-    if (evidence.identity == IdentityState::damaged || proven(evidence)) continue;
+    if (evidence.identity == IdentityState::damaged || evidence.body == BodyState::unreadable ||
+        proven(evidence))
+      continue;
     const Verdict verdict = judge(evidence);
     EXPECT_NE(verdict, Verdict::uncertain_head);
     EXPECT_NE(verdict, Verdict::rot_identity_known);
