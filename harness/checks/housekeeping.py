@@ -2,6 +2,7 @@
 """The tree keeps its promises: every room says what it is for, tests say what they guard, nothing is half done."""
 
 import re
+import subprocess
 
 import tree
 
@@ -27,10 +28,17 @@ def unproven_traces(record, patches):
     return sorted(set(re.findall(r"^fixed (\w+)", record, re.M)) ^ set(re.findall(r"^Trace: (\w+) \S", patches, re.M)))
 
 
+def applies(patch):
+    """As fuzz/planted/copies.py plants it."""
+    command = ["git", "apply", "--check", "-C1", "--whitespace=nowarn", patch]
+    return subprocess.run(command, cwd=tree.ROOT, capture_output=True).returncode == 0
+
+
 def main():
     patches = "".join((tree.ROOT / path).read_text() for path in tree.sources(".patch"))
     findings = [f"traces/{name}.trace: wants both a `fixed` line in traces/record and a `Trace:` line in fuzz/planted"
                 for name in unproven_traces((tree.ROOT / "traces/record").read_text(), patches)]
+    findings += [f"{path}: no longer applies; write it anew" for path in tree.sources(".patch") if not applies(path)]
     for room in ROOM_READMES:
         if not (tree.ROOT / room / "README.md").is_file():
             findings.append(f"{room}/: has no README.md")
