@@ -136,26 +136,7 @@ if(REEL_REAL)
   # One list of rules for each port, on the simulated and on the real world.
   reel_test(real_ports_test conformance/port_contract.cc conformance/real_ports_test.cc LIBS reel_rpc reel_real_disk reel_wire)
 
-  # Tests of the program as its users meet it. They start many processes and write to a real disk.
   if(REEL_TESTS)
-    find_package(Python3 REQUIRED COMPONENTS Interpreter)
-    foreach(test backup bench command_line durability torture)
-      add_test(NAME ${test} COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/end_to_end/${test}_test.py
-                                    --reel $<TARGET_FILE:reel>)
-      set_tests_properties(${test} PROPERTIES LABELS real TIMEOUT 900)
-    endforeach()
-    set_tests_properties(command_line PROPERTIES COST 1000)  # first: under sanitizers no other core would have work beside its end
-    # The library fails in place of a disk. It is loaded into programs that know nothing of it, sanitizers included.
-    add_library(bad_disk MODULE end_to_end/bad_disk_for_tests.cc)
-    target_link_libraries(bad_disk PRIVATE ${CMAKE_DL_LIBS})
-    target_compile_options(bad_disk PRIVATE -fno-sanitize=all)
-    target_link_options(bad_disk PRIVATE -fno-sanitize=all)
-    add_test(NAME bad_days COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/end_to_end/bad_days_test.py
-                                   --reel $<TARGET_FILE:reel> --bad-disk $<TARGET_FILE:bad_disk>)
-    set_tests_properties(bad_days PROPERTIES LABELS real TIMEOUT 900)
-    # Installs what was built, and builds the examples as a project of their own.
-    add_test(NAME client_library COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/end_to_end/client_library_test.py
-                                         --reel $<TARGET_FILE:reel> --build ${CMAKE_BINARY_DIR})
-    set_tests_properties(client_library PROPERTIES LABELS real TIMEOUT 900)
+    add_subdirectory(end_to_end)
   endif()
 endif()

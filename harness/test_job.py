@@ -6,6 +6,7 @@ earlier one failed, or because time was up, counts as failed: silence is not suc
 more the longer they run, are left out when a slow machine has no time for them; the end says which.
 """
 
+import contextlib
 import itertools
 import os
 import signal
@@ -86,6 +87,17 @@ class Run:
             return
         self.stage(name, command, 3 * seconds, needs)
 
+    @contextlib.contextmanager
+    def on_idle_cores(self, command):
+        """A head start for a later stage, which does the same and is judged. What runs meanwhile goes first."""
+        process = start(["nice", "-n", "19", *command], subprocess.DEVNULL)
+        try:
+            yield
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(max(0, self.left()))
+        finally:
+            end_group(process)
+
     def summary(self):
         for name, lines in self.words.items():  # again: whoever reads a long output reads its end
             self.say(f"\n== the end of {name}")
@@ -100,10 +112,15 @@ class Run:
         return 1 if self.failed else 0
 
 
+def start(command, output):
+    """In a process group of its own, but no such session: Linux shares the processor among sessions first, however nice they are."""
+    return subprocess.Popen(command, cwd=ROOT, stdout=output, stderr=subprocess.STDOUT, text=True, errors="replace",
+                            process_group=0, stdin=subprocess.DEVNULL)
+
+
 def run_limited(command, limit_s):
     """(exit status, output). A command that takes longer than its limit dies with all its children."""
-    process = subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                               errors="replace", start_new_session=True, stdin=subprocess.DEVNULL)
+    process = start(command, subprocess.PIPE)
     try:
         output, _ = process.communicate(timeout=limit_s)
         return process.returncode, output
@@ -123,11 +140,11 @@ def end_group(process):
         pass
 
 
-def ctest(run, name, build, limit_s, needs, exclude=None):
+def ctest(run, name, build, limit_s, needs, *selection):
     report = build / "ctest.xml"
     report.unlink(missing_ok=True)
     command = ["ctest", "--test-dir", build, "-j", os.cpu_count(), "--output-on-failure", "--output-junit", report,
-               "--no-tests=error", *(["--exclude-regex", exclude] if exclude else [])]
+               "--no-tests=error", *selection]
 
     def count(status, output):
         if not report.is_file():
@@ -170,9 +187,12 @@ def program(preset, name):
 
 
 def by_hand(run):
+    run.stage("build the programs", ["harness/build", "release", "end_to_end"], 2400)
+    with run.on_idle_cores(["harness/build", "release"]):
+        ctest(run, "tests of the programs", BUILD / "release/harness/end_to_end", 1800, ["build the programs"])
     build_stage(run, "release", [], 2400)
     checks(run)
-    ctest(run, "tests", BUILD / "release", 1800, ["build release"])
+    ctest(run, "tests", BUILD / "release", 1800, ["build release"], "--label-exclude", "real")
     reel = program("release", "reel")
     run.stage("simulation", [reel, "sim", "--seeds", "1..200"], 300, ["build release"])
     run.stage("simulation at sites", [reel, "sim", "--seeds", "1..200", "--strategy", "sites"], 300, ["build release"])
@@ -210,9 +230,9 @@ def deeper(run):
     # Left out are simulations, of which the next stage has more, and programs that start real nodes by the dozen, which want
     # three cores' worth of work each under sanitizers; one installs a package, which nobody links with sanitizers inside.
     # And the largest search with healing, minutes here; a smaller one with a lost disk is among Changes.
-    ctest(run, "tests under sanitizers", BUILD / "asan", 1800, ["build asan"],
-          exclude=r"^(backup|bad_days|durability|torture|bench|client_library|golden_traces)$|^CrashEnumeration\.WithSplitSectors$"
-                  r"|^(Noticed|Shrink|Situations|Simulation|Refinement)[./]|^Liveness\.NoLostDiskIsADeadEnd$")
+    ctest(run, "tests under sanitizers", BUILD / "asan", 1800, ["build asan"], "--exclude-regex",
+          r"^(backup|bad_days|durability|torture|bench|client_library|golden_traces)$|^CrashEnumeration\.WithSplitSectors$"
+          r"|^(Noticed|Shrink|Situations|Simulation|Refinement)[./]|^Liveness\.NoLostDiskIsADeadEnd$")
     sanitized = program("asan", "reel-sim")
     # Another compiler, hardly any optimisation, and every allocation elsewhere.
     run.campaign("identity", ["harness/checks/identity.py", f"{program('release', 'reel')}=30", f"{sanitized}=30"], 120,
