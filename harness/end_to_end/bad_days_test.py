@@ -282,6 +282,23 @@ class FailingDisks(Days):
             self.assertNotIn("stopped", self.words_of(node)[self.said[node]:])
 
 
+class LatentSectors(Days):
+    @classmethod
+    def setUpClass(cls):
+        cls.start(BadDisks)
+
+    def test_a_sector_that_was_never_used(self):
+        """An identity slot far behind the last batch could keep a node from starting, or cost it its directory."""
+        self.lines.append(b"one")
+        self.cluster.append(self.lines)
+        self.cluster.kill(self.follower)
+        self.cluster.be(self.follower, "latent")
+        self.cluster.start(self.follower)
+        self.append_all_the_time()
+        self.wait_until_well()
+        self.assertNotIn("stopped", self.words_of(self.follower))
+
+
 class FullDisks(Days):
     @classmethod
     def setUpClass(cls):

@@ -6,6 +6,7 @@
 //   short        a transfer moves one sector
 //   full         no space is left for new files
 //   write-error, sync-error, read-error  the device says no
+//   latent       no read succeeds that touches sector 400 of the first journal file
 //   stat-error   it cannot tell what the files of the journal are
 //   read-only    as a file system that was mounted so after an error
 #include <dlfcn.h>
@@ -17,6 +18,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <climits>
 #include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
@@ -68,6 +70,16 @@ ssize_t transfer(Function* move, std::string_view now, int file, const iovec* pa
   return move(file, &first, 1, offset);
 }
 
+bool touches_the_latent_sector(int file, const iovec* parts, int count, off_t offset) {
+  constexpr off_t kAt = 400 * kSector;
+  off_t end = offset;
+  for (int i = 0; i < count; ++i) end += static_cast<off_t>(parts[i].iov_len);
+  char path[PATH_MAX] = {};
+  return offset <= kAt && kAt < end &&
+         ::readlink(("/proc/self/fd/" + std::to_string(file)).c_str(), path, sizeof path - 1) > 0 &&
+         std::string_view(path).ends_with("/journal-0000000000000001");
+}
+
 int sync(const char* name, int file) {
   const std::string now = condition();
   if (now == "sync-error") return refuse(EIO);
@@ -82,6 +94,7 @@ extern "C" {
 ssize_t preadv(int file, const iovec* parts, int count, off_t offset) {
   const std::string now = condition();
   if (now == "read-error") return refuse(EIO);
+  if (now == "latent" && touches_the_latent_sector(file, parts, count, offset)) return refuse(EIO);
   return transfer(next("preadv", &::preadv), now, file, parts, count, offset);
 }
 
