@@ -211,7 +211,7 @@ bool hangs_on(const sim::Disk& disk, const DiskSector& at, std::span<const DiskS
   };
   const auto header = header_at(0) ? header_at(0) : header_at(last);
   if (!header) return true;
-  const std::uint64_t slots = header->geometry.identity_sectors;
+  const std::uint64_t slots = std::min<std::uint64_t>(header->geometry.identity_sectors, last);
   if (at.page == 0 || at.page > slots) return false;
   if (at.page <= journal::kBatchesInFlightMax) return true;
   for (std::uint64_t page = at.page - journal::kBatchesInFlightMax; page <= slots; ++page) {

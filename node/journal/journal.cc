@@ -190,8 +190,8 @@ class Journal::Impl {
   Lsn formed_;           // reach of the batch formed last
   Lsn last_;
   Lsn durable_;
-  Lsn marked_;  // highest `synced` that was written
-  std::map<std::pair<GroupId, Index>, Lsn> undecided_;
+  Lsn marked_;                                          // highest `synced` that was written
+  std::map<std::pair<GroupId, Index>, Lsn> undecided_;  // or unreadable: a later boot may find that they are
   bool mark_due_;
   bool waits_for_space_ = false;
   bool looks_again_ = false;

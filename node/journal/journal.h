@@ -202,10 +202,9 @@ struct Recovered {
   std::uint64_t bytes = 0;          // of all journal files
   std::uint64_t removed_files = 0;  // that were given back, and that a crash left
   std::uint64_t damaged_identities =
-      0;                       // sectors of identity zones that are neither empty nor whole: torn, once
-  std::uint64_t misreads = 0;  // what was whole only when it was read again
-  std::uint64_t unreadable =
-      0;  // bodies, and identity sectors that nothing hangs on, which the device did not give
+      0;                         // sectors of identity zones that are neither empty nor whole: torn, once
+  std::uint64_t misreads = 0;    // what was whole only when it was read again
+  std::uint64_t unreadable = 0;  // bodies and spare identity slots that the device did not give
   std::uint64_t half_made_files = 0;  // that a crash left, and that are removed now: 0 or 1
   Incarnation last_life;              // the newest life that any batch names; 0: there is none
 };
