@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "io/ports/assert.h"
+#include "node/journal/chain.h"
 #include "node/journal/file_maker.h"
 #include "node/journal/journal.h"
 #include "node/journal/log_replay.h"
@@ -15,55 +16,6 @@ using Code = RecoveryError::Code;
 constexpr std::size_t kReadsInFlightMax = 8;
 // Identities and bodies. With more of them it is the device that fails, and each failure may take it seconds.
 constexpr std::uint64_t kUnreadableMax = 64;
-
-// One batch as found in an identity zone.
-struct Found {
-  std::size_t file = 0;  // position in the list of files
-  std::uint32_t slot = 0;
-  IdentitySector sector;
-  bool superseded = false;
-  std::map<std::size_t, BodyState> flaws{};  // by record: bodies that were read, and are bad or unreadable
-};
-
-// The history that the zones tell: each batch names the one that it follows; a later life that follows an
-// earlier batch thereby cuts what came after that one.
-class Chain {
- public:
-  explicit Chain(const BatchEnd& follows) : follows_(follows) {}
-
-  // In the order of places on disk. An error is a sentence.
-  std::optional<std::string> add(Found& batch) {
-    const IdentitySector& sector = batch.sector;
-    std::size_t keep = kept_.size();
-    while (keep > 0 && kept_[keep - 1]->sector.checksum != sector.previous) --keep;
-    if (keep == 0 && sector.previous != follows_.checksum)
-      return std::nullopt;  // what it follows is lost: behind a cut
-    const Lsn before = keep == 0 ? follows_.reach : kept_[keep - 1]->sector.reach();
-    if (sector.previous_lsn != before) return "a batch does not continue where its predecessor ended";
-    if (keep < kept_.size() && sector.stamp.incarnation <= kept_[keep]->sector.stamp.incarnation) {
-      return "two batches of one life follow the same batch";
-    }
-    for (std::size_t i = keep; i < kept_.size(); ++i) kept_[i]->superseded = true;
-    kept_.resize(keep);
-    kept_.push_back(&batch);
-    return std::nullopt;
-  }
-  const std::vector<Found*>& kept() const { return kept_; }
-  Lsn reach() const { return kept_.empty() ? follows_.reach : kept_.back()->sector.reach(); }
-  Checksum last() const { return kept_.empty() ? follows_.checksum : kept_.back()->sector.checksum; }
-  // The last one before this file.
-  BatchEnd before(std::size_t file) const {
-    std::size_t end = kept_.size();
-    while (end > 0 && kept_[end - 1]->file >= file) --end;
-    if (end == 0) return follows_;
-    const IdentitySector& sector = kept_[end - 1]->sector;
-    return {sector.checksum, sector.reach(), sector.batch};
-  }
-
- private:
-  BatchEnd follows_;  // in files that were given back
-  std::vector<Found*> kept_;
-};
 
 // Never written, or in a life of this file that is over.
 bool is_unused(const std::expected<IdentitySector, DecodeError>& batch, const JournalFile& file) {
