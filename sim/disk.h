@@ -155,7 +155,7 @@ class Disk {
   void keep_image(bool on);
   bool has_image() const { return image_.has_value(); }
   // As another program than the machine's has left it. Requires settled().
-  void rewrite(const DiskSector& sector, io::Bytes page) { change(sector, std::move(page)); }
+  void rewrite(const DiskSector& sector, io::Bytes page);
   // Of the whole disk; the machine is down, and the power is gone.
   void restore_image();
   void wipe();

@@ -206,6 +206,11 @@ void Disk::change(const DiskSector& sector, Page page) {
   file.visible.set(sector.page, std::move(page));
 }
 
+void Disk::rewrite(const DiskSector& sector, io::Bytes page) {
+  REEL_CHECK(settled(sector));
+  change(sector, std::move(page));
+}
+
 void Disk::rot(const DiskSector& sector, FaultKind as) {
   const Page before = durable_page(sector);
   io::Buffer buffer = io::Buffer::allocate(io::kSectorBytes);
@@ -229,6 +234,7 @@ void Disk::rot(const DiskSector& sector, FaultKind as) {
 }
 
 void Disk::lose_write(const DiskSector& sector) {
+  REEL_CHECK(settled(sector));
   change(sector, inodes_[durable_inode(sector.file)].before[sector.page]);
   fired(FaultKind::disk_lost_write);
 }
@@ -239,7 +245,7 @@ bool Disk::is_as_before_its_last_write(const DiskSector& sector) const {
 }
 
 void Disk::misdirect_write(const DiskSector& from, const DiskSector& to) {
-  REEL_CHECK(from != to);
+  REEL_CHECK(from != to && settled(from) && settled(to));
   change(to, durable_page(from));
   change(from, inodes_[durable_inode(from.file)].before[from.page]);
   fired(FaultKind::disk_misdirect_write);

@@ -75,16 +75,18 @@ void Faults::strike_sector(const FaultProgram& program, std::uint64_t strike, io
   const Disk& disk = world_.disk(node);
   const std::vector<DiskItem> items = items_of(node);
   if (items.empty()) return;
-  const std::uint32_t place = place_of(program, 6);
   const auto number = static_cast<std::uint32_t>(node.value);
+  const auto item_of = [&](std::uint64_t draw) -> const DiskItem& {
+    const ChoiceKey key{Choice::fault_target, place_of(program, 6), number, draw};
+    return items[world_.decisions().below(key, items.size())];
+  };
+  const DiskItem& first = item_of(strike * kTries);
+  strike_spare(program, strike, node, {first.file, 0}, disk.durable_pages(first.file), items);
+  if (disk_is_spoken_for(node)) return;
   bool refused = false;
   for (std::uint32_t attempt = 0; attempt < kTries; ++attempt) {
     const std::uint64_t draw = strike * kTries + attempt;
-    const DiskItem& item =
-        items[world_.decisions().below({Choice::fault_target, place, number, draw}, items.size())];
-    if (attempt == 0)
-      strike_spare(program, strike, node, {item.file, 0}, disk.durable_pages(item.file), items);
-    if (disk_is_spoken_for(node)) return;
+    const DiskItem& item = attempt == 0 ? first : item_of(draw);
     const std::uint64_t within =
         world_.decisions().below({Choice::fault_target, place_of(program, 7), number, draw}, item.sectors);
     const DiskSector sector{item.file, item.first_sector + within};
