@@ -101,7 +101,7 @@ function(reel_test name)
   endif()
   add_executable(${name} ${ARG_UNPARSED_ARGUMENTS})
   if(CMAKE_BUILD_TYPE STREQUAL "Release")
-    # Two fifths less to compile than at -O1 with lines. What runs long lies in the libraries, and a test says its own line.
+    # Sooner compiled than at -O1 with lines. What runs long lies in the libraries, and a test says its own line.
     target_compile_options(${name} PRIVATE -Og -g0)
   elseif(ARG_BRUTE_FORCE AND REEL_ASAN)
     target_compile_options(${name} PRIVATE -O1 $<$<BOOL:${REEL_FUZZERS}>:-fno-sanitize=fuzzer-no-link>)
