@@ -11,6 +11,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent.parent
 WORK = ROOT / "build" / "planted"
 COPIED = (".h", ".cc", ".txt", ".cmake", ".capnp", ".in", ".hex", "CMakePresets.json")
+APPLY = ("git", "apply", "-C1", "--whitespace=nowarn")  # harness/checks/housekeeping.py tries it with every patch
 
 
 class Failure(Exception):
@@ -61,7 +62,7 @@ class Copy:
     def plant(self, patch):
         # The copy is no repository: git must not look for one above it, or it would apply the patch there.
         alone = {**os.environ, "GIT_CEILING_DIRECTORIES": str(WORK)}
-        done = run("git", "apply", "-C1", "--whitespace=nowarn", patch, cwd=self.tree, env=alone)
+        done = run(*APPLY, patch, cwd=self.tree, env=alone)
         if done.returncode != 0:
             raise Failure(f"the patch no longer applies ({done.stderr.strip().splitlines()[0]}): write it anew")
 

@@ -151,6 +151,15 @@ class Housekeeping(unittest.TestCase):
         """The trace of a fixed bug could never be tried against it, or be recorded anew from another seed."""
         self.assertEqual(housekeeping.unproven_traces("fixed a m\nfixed b m\ntrace c 1 m\n", "Trace: a o\nTrace: c o\n"), ["b", "c"])
 
+    def test_patches_that_no_longer_apply(self):
+        """A bug could be planted in vain for months, until its eighth is hunted."""
+        with tempfile.TemporaryDirectory() as folder:
+            patch = Path(folder, "bug.patch")
+            patch.write_text("Bug: b\n\n--- a/a.cc\n+++ b/a.cc\n@@ -1,3 +1,3 @@\n one\n-two\n+2\n three\n")
+            for source, applies in (("one\ntwo\nthree\n", True), ("one\nTwo\nthree\n", False)):
+                Path(folder, "a.cc").write_text(source)
+                self.assertEqual(housekeeping.applies(patch, folder), applies)
+
 
 class Exceptions(unittest.TestCase):
     def test_unused(self):

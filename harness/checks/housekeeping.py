@@ -2,6 +2,7 @@
 """The tree keeps its promises: every room says what it is for, tests say what they guard, nothing is half done."""
 
 import re
+import runpy
 import subprocess
 
 import tree
@@ -11,6 +12,7 @@ NO_DRAWERS = re.compile(r"(^|[/_])(utils?|common|misc|helpers?)(\.|/|$)")
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK|PLACEHOLDER)\b")
 TEST = re.compile(r"^(TEST|TEST_F|TEST_P|TYPED_TEST|RC_GTEST_PROP|RC_GTEST_FIXTURE_PROP)\(", re.M)
 TEXT = (".h", ".cc", ".py", ".md", ".txt", ".capnp", ".sh", ".cmake", "/run", "/test", "/install", "/build")
+APPLY = runpy.run_path(tree.ROOT / "fuzz/planted/copies.py")["APPLY"]
 
 
 def unexplained_tests(text):
@@ -28,10 +30,8 @@ def unproven_traces(record, patches):
     return sorted(set(re.findall(r"^fixed (\w+)", record, re.M)) ^ set(re.findall(r"^Trace: (\w+) \S", patches, re.M)))
 
 
-def applies(patch):
-    """As fuzz/planted/copies.py plants it."""
-    command = ["git", "apply", "--check", "-C1", "--whitespace=nowarn", patch]
-    return subprocess.run(command, cwd=tree.ROOT, capture_output=True).returncode == 0
+def applies(patch, root=tree.ROOT):
+    return subprocess.run([*APPLY, "--check", patch], cwd=root, capture_output=True).returncode == 0
 
 
 def main():
