@@ -3,7 +3,7 @@
 
 What is counted: every ctest test, and every build, check and campaign as one. A stage that could not run because an
 earlier one failed, or because time was up, counts as failed: silence is not success. Only the last campaigns of CI, which find
-more the longer they run, are left out when a slow machine has no time for them; the end says which.
+more the longer they run, are left out when a slow machine has no time for them: they take turns then, and the end says which.
 """
 
 import contextlib
@@ -21,6 +21,7 @@ BUILD = ROOT / "build"
 
 BUDGET_S = 25 * 60
 BUDGET_CI_S = 84 * 60
+AIM_CI_S = 60 * 60  # a campaign that would end later waits for its turn
 RESERVE_S = 15  # for the summary and for processes to die
 HUNT_MIN_S, HUNT_MAX_S = 8 * 60, 15 * 60  # of planted bugs
 AFTER_HUNT_S = 10 * 60
@@ -79,10 +80,11 @@ class Run:
         self.stages[name] = status == 0 and not failed
         return self.stages[name]
 
-    def campaign(self, name, command, seconds, needs=()):
-        """A stage that takes about so long, if there is time for it."""
-        if self.left() < 1.5 * seconds:
-            self.say(f"\n== {name}  [{self.elapsed():.0f} s]\nleft out: {max(0, self.left())} s are left")
+    def campaign(self, name, command, seconds, needs=(), is_due=True):
+        """A stage that takes about so long, if there is time for it: within the budget if it is due, else within the aim."""
+        left = self.left() if is_due else int(AIM_CI_S - self.elapsed())
+        if left < 1.5 * seconds:
+            self.say(f"\n== {name}  [{self.elapsed():.0f} s]\nleft out: {max(0, left)} s are left")
             self.left_out.append(name)
             return
         self.stage(name, command, 3 * seconds, needs)
@@ -242,10 +244,12 @@ def deeper(run):
     seconds = max(HUNT_MIN_S, min(HUNT_MAX_S, run.left() - AFTER_HUNT_S))
     run.campaign("planted bugs", ["fuzz/planted/run", "--no-assertions", "--share", f"{number % 8}/8",
                                   "--minutes", f"{seconds / 60:.1f}"], seconds)
-    run.campaign("tidy", ["harness/checks/tidy.py", BUILD / "release", "180"], 200, ["build release"])
-    run.campaign("fuzzing", ["fuzz/run_fuzzers", "10"], 120, ["build asan"])
-    run.campaign("seeds under sanitizers", [sanitized, *new_seeds, "3"], 200, ["build asan"])
-    run.campaign("traces against their bugs", ["fuzz/planted/run", "--no-assertions", "--traces", "--minutes", "4"], 300)
+    last = [("tidy", ["harness/checks/tidy.py", BUILD / "release", "180"], 200, ["build release"]),
+            ("fuzzing", ["fuzz/run_fuzzers", "10"], 120, ["build asan"]),
+            ("seeds under sanitizers", [sanitized, *new_seeds, "3"], 200, ["build asan"]),
+            ("traces against their bugs", ["fuzz/planted/run", "--no-assertions", "--traces", "--minutes", "4"], 300)]
+    for place in range(len(last)):
+        run.campaign(*last[(number + place) % len(last)], is_due=place == 0)
 
 
 def main():
