@@ -17,12 +17,13 @@ enum class DiskOwner : std::uint8_t {
   journal = 4,
   reader = 5,
   archive = 6,  // sealed files: the Archive and all writers
+  device_check = 7,
 };
 
 class DiskQueue {
  public:
   io::DiskOpId submit(DiskOwner owner, io::DiskRequest&& request) {
-    request.op = io::DiskOpId((static_cast<std::uint64_t>(owner) << 56) | ++last_);
+    request.op = op_of(owner, ++last_);
     const io::DiskOpId op = request.op;
     requests_.push_back(std::move(request));
     return op;
@@ -30,6 +31,9 @@ class DiskQueue {
   // A handle that no other open file of this life has.
   io::FileId new_file() { return io::FileId(++last_file_); }
 
+  static io::DiskOpId op_of(DiskOwner owner, std::uint64_t number) {
+    return io::DiskOpId((static_cast<std::uint64_t>(owner) << 56) | number);
+  }
   static DiskOwner owner_of(io::DiskOpId op) { return static_cast<DiskOwner>(op.value >> 56); }
 
   std::vector<io::DiskRequest>& requests() { return requests_; }

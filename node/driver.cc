@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "io/ports/assert.h"
+#include "node/journal/patience.h"
 
 namespace reel::node {
 
@@ -12,6 +13,7 @@ Driver::Driver(const DriverOptions& options, io::Ports& ports, StepObserver* obs
       ports_(ports),
       observer_(observer),
       halted_(std::move(halted)),
+      device_(ports.disk),
       superblock_(options.cluster, options.id),
       node_(options.node) {
   REEL_CHECK(options.peer_batch_codec != nullptr && options.client_reply_codec != nullptr);
@@ -26,6 +28,17 @@ void Driver::on_start() {
 void Driver::on_wake() { step(Tick{}); }
 
 void Driver::on_disk(io::DiskResult result) {
+  if (stopped_) return;
+  if (!device_.keeps(result)) return deliver(std::move(result));
+  if (device_.failed()) {
+    device_failed_ = true;
+    return stop(
+        {StopCode::other, std::string("the disk reads nothing (I/O error); ") + journal::kCheckTheDevice});
+  }
+  for (io::DiskResult& error : device_.take_errors()) deliver(std::move(error));
+}
+
+void Driver::deliver(io::DiskResult&& result) {
   if (stopped_) return;
   if (DiskQueue::owner_of(result.op) != DiskOwner::superblock) return step(DiskDone{std::move(result)});
   superblock_.on_disk(result, effects_.disk);
@@ -70,7 +83,7 @@ void Driver::step_and_pass_orders(const Event& event) {
 
 // Disk first, so that a write is on its way while messages are encoded.
 void Driver::carry_out() {
-  for (io::DiskRequest& request : effects_.disk.requests()) ports_.disk.submit(std::move(request));
+  for (io::DiskRequest& request : effects_.disk.requests()) device_.submit(std::move(request));
   for (Send& send : effects_.sends) {
     ports_.network.send(send.to, io::Parcel::of(std::move(send.batch), *options_.peer_batch_codec));
   }

@@ -1,11 +1,13 @@
 // Driver: connects one Node to the ports of a world, real or simulated. It raises the superblock's incarnation before
-// Boot, turns what the host hears into events, and carries out what each step asks for. It decides nothing.
+// Boot, turns what the host hears into events, and carries out what each step asks for. It decides nothing; whether the
+// device still reads, a DeviceCheck finds out for it.
 #pragma once
 
 #include <functional>
 #include <optional>
 
 #include "io/ports/host.h"
+#include "node/device_check.h"
 #include "node/journal/tables.h"
 #include "node/node.h"
 
@@ -58,6 +60,7 @@ class Driver : public io::Host {
   const std::optional<journal::Stamp>& stamp() const { return stamp_; }
 
  private:
+  void deliver(io::DiskResult&& result);
   void step(const Event& event);
   void step_and_pass_orders(const Event& event);
   void carry_out();
@@ -67,6 +70,7 @@ class Driver : public io::Host {
   io::Ports& ports_;
   StepObserver* observer_;
   std::function<void(const Stop&)> halted_;
+  DeviceCheck device_;
   journal::Superblock superblock_;
   std::optional<journal::Stamp> stamp_;
   Node node_;
@@ -74,7 +78,7 @@ class Driver : public io::Host {
   std::optional<std::uint64_t> memory_limit_;  // not told yet
   bool saves_now_ = false;                     // likewise
   bool stopped_ = false;
-  bool device_failed_ = false;  // before there was a node
+  bool device_failed_ = false;  // and the node does not know
 };
 
 }  // namespace reel::node

@@ -426,7 +426,8 @@ void Node::on_disk(const io::DiskResult& result, const io::Now& now, Effects& ou
       break;
     }
     case DiskOwner::archive: on_archive(result, now, out); break;
-    case DiskOwner::superblock: break;  // the Driver's
+    case DiskOwner::superblock:
+    case DiskOwner::device_check: break;  // the Driver's
   }
   if (!serving_ && !halted_) continue_boot(now, out);
 }

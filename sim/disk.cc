@@ -86,6 +86,11 @@ Disk::Submitted Disk::submit(io::DiskRequest&& request, io::Instant now, const R
   pending.serial = submissions_++;
   pending.covered = completions_;
   pending.fails = fault.fails;
+  if (now < outage_.until) [[unlikely]] {
+    const io::DiskVerb verb = pending.request.verb;
+    if ((verb == io::DiskVerb::read && outage_.reads) || (verb == io::DiskVerb::open && outage_.opens))
+      pending.fails = FaultKind::disk_read_outage;
+  }
   if (fault.again) ever_.set(static_cast<std::size_t>(FaultKind::disk_latent));
   pending.live = true;
   ++in_flight_;
@@ -374,7 +379,7 @@ io::DiskStatus Disk::read(const Pending& pending, io::DiskResult& result) {
   if (misread_) [[unlikely]]
     misread(pending, buffer);
   result.data = std::move(buffer).freeze();
-  if (troubled_) [[unlikely]]
+  if (troubled_ || pending.fails) [[unlikely]]
     shorten(result, pending);
   return io::DiskStatus::ok;
 }

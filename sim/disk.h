@@ -63,10 +63,17 @@ struct DiskFaults {
   bool full_at_sync = false;
 };
 
+// disk.read_outage: what is submitted before this time fails, and nothing that lies on the disk changes by it.
+struct ReadOutage {
+  io::Instant until{};
+  bool reads = false;  // a path to the device is down
+  bool opens = false;  // likewise, or no descriptor is left
+};
+
 // What befalls one request, and no other.
 struct RequestFault {
   io::Duration delay{};              // disk.stall
-  std::optional<FaultKind> fails{};  // disk.eio, disk.sync_error, disk.full
+  std::optional<FaultKind> fails{};  // disk.eio, disk.short, disk.sync_error, disk.full
   // The same read has failed before: ever() takes that for disk.latent, as the process must.
   bool again = false;
 };
@@ -125,6 +132,7 @@ class Disk {
   void fail_next(FaultKind kind);
   // disk.eio of a list, open, create, rename or remove, after so many others. It has no effect.
   void fail_of_names(std::uint32_t after);
+  void set_outage(const ReadOutage& outage) { outage_ = outage; }
   // No operation fails any more because of what was ordered before. Damage stays.
   void end_failures();
   // Of sectors at rest. Each requires settled().
@@ -327,6 +335,7 @@ class Disk {
   bool stall_fired_ = false;
   io::Instant stalled_until_;
   io::Instant busy_until_;
+  ReadOutage outage_;
   DiskFaults faults_;
   std::bitset<kFaultKinds> next_;  // what the next operation meets
   std::optional<std::uint32_t> names_before_failure_;

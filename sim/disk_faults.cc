@@ -53,6 +53,7 @@ void Disk::end_failures() {
   names_before_failure_.reset();
   next_.reset();
   misread_.reset();
+  outage_ = {};
   set_faults({});
 }
 
@@ -83,7 +84,7 @@ io::DiskStatus Disk::failure_of(const Pending& pending) {
     fired(FaultKind::disk_sync_error_sticky);
     return io::DiskStatus::io_error;
   }
-  if (pending.fails) {
+  if (pending.fails && (pending.fails != FaultKind::disk_short || verb != io::DiskVerb::read)) {
     fired(*pending.fails);
     return pending.fails == FaultKind::disk_full ? io::DiskStatus::no_space : io::DiskStatus::io_error;
   }
@@ -142,7 +143,12 @@ void Disk::fail_sync(const Pending& pending) {
 // Whole sectors, at least one, and fewer than were asked for. Neutral: one.
 void Disk::shorten(io::DiskResult& result, const Pending& pending) {
   const std::uint64_t sectors = result.data.size() / io::kSectorBytes;
-  if (sectors < 2 || !met(FaultKind::disk_short)) return;
+  if (sectors < 2) return;
+  if (pending.fails == FaultKind::disk_short) {
+    fired(FaultKind::disk_short);
+  } else if (!met(FaultKind::disk_short)) {
+    return;
+  }
   const std::uint64_t kept = 1 + draw(Choice::disk_fault, kPrefix, pending.serial, sectors - 1);
   result.data = result.data.slice(0, kept * io::kSectorBytes);
 }

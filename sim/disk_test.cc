@@ -627,6 +627,21 @@ TEST(Disk, OperationsFailOnceOrAsLongAsTheFaultLasts) {
   EXPECT_EQ(bench.create("b", 1, 2).status, DiskStatus::ok);
 }
 
+TEST(Disk, AnOutageFailsWhatItNamesAndLeavesNoTrace) {
+  // It could fail writes too, or outlast healing, or be damage after all.
+  Bench bench;
+  lettered_file(bench, 8);
+  bench.disk.set_outage({.until = io::kNever, .reads = true});
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(bench.read(0, 1).status, DiskStatus::io_error);
+  EXPECT_EQ(bench.write(1, page_of('x')).status, DiskStatus::ok);
+  EXPECT_EQ(bench.run(Bench::request(DiskVerb::open, 2, "a")).status, DiskStatus::ok);
+  bench.disk.set_outage({.until = io::kNever, .opens = true});
+  EXPECT_EQ(bench.run(Bench::request(DiskVerb::open, 3, "a")).status, DiskStatus::io_error);
+  EXPECT_EQ(bench.read(0, 1).data.text()[0], 'a');
+  bench.disk.end_failures();
+  EXPECT_EQ(bench.run(Bench::request(DiskVerb::open, 3, "a")).status, DiskStatus::ok);
+}
+
 TEST(Disk, AWriteThatFailedMayHaveBegun) {
   // A failed write could always leave nothing, so that nobody has to expect its beginning.
   std::set<std::string> seen;

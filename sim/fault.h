@@ -225,6 +225,7 @@ class Faults {
   bool strikes_clock(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void mend_clocks(io::NodeId node);
   // fault_disk.cc
+  bool begin_outage(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void fail_once(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   bool strikes_disk(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void strike_sector(const FaultProgram& program, std::uint64_t strike, io::NodeId node);

@@ -45,6 +45,18 @@ void Faults::fail_once(const FaultProgram& program, std::uint64_t strike, io::No
   world_.disk(node).fail_of_names(static_cast<std::uint32_t>(draw) - kNamesPassedMax);
 }
 
+// One in a life: what fails time after time, while other reads succeed in between, cannot be told from damage. False: none begins.
+bool Faults::begin_outage(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
+  enum Way : std::uint64_t { kBoth, kReads, kOpens, kWays };
+  Disk& disk = world_.disk(node);
+  if (disk.in_this_life(program.kind) || !ledger_.grant({node, LossClass::device, program.kind}))
+    return false;
+  const std::uint64_t way =
+      world_.decisions().below({Choice::fault_target, place_of(program, 6), 0, strike}, kWays);
+  disk.set_outage({world_.time() + delay_of(program, strike), way != kOpens, way != kReads});
+  return true;
+}
+
 // True if the program is one of those.
 bool Faults::strikes_disk(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
   switch (program.kind) {
@@ -56,6 +68,9 @@ bool Faults::strikes_disk(const FaultProgram& program, std::uint64_t strike, io:
     case FaultKind::disk_eio:
     case FaultKind::disk_short:
       if (ledger_.grant({node, LossClass::device, program.kind})) fail_once(program, strike, node);
+      return true;
+    case FaultKind::disk_read_outage:
+      if (!begin_outage(program, strike, node)) world_.counters().downgrade(program.kind);
       return true;
     case FaultKind::disk_rot:
     case FaultKind::disk_latent:

@@ -75,8 +75,9 @@ enum class FaultKind : std::uint8_t {
   admin_snapshot,
   admin_truncate,
   admin_pause,
+  disk_read_outage,
 };
-inline constexpr std::size_t kFaultKinds = 61;
+inline constexpr std::size_t kFaultKinds = 62;
 // Beyond what the ledger ever allows in bounded mode: only `--mode unbounded` has it.
 [[nodiscard]] constexpr bool only_unbounded(FaultKind kind) {
   return kind == FaultKind::disk_rot_quorum || kind == FaultKind::clock_wild;

@@ -135,6 +135,8 @@ constexpr AtSites kAtSites[] = {
     {Sites::marks, FaultKind::disk_stall, 100},
     {Sites::marks, FaultKind::clock_step, 100},
     {Sites::marks, FaultKind::admin_pause, 100},
+    {Sites::requests, FaultKind::disk_read_outage, 100},
+    {Sites::requests, FaultKind::disk_short, 100},
 };
 
 std::uint32_t PlanDraw::programs_of(FaultKind kind) {
@@ -306,6 +308,11 @@ void PlanDraw::fill_strikes(FaultProgram& program, std::uint32_t number) {
     case FaultKind::disk_sync_error:
     case FaultKind::disk_eio:
     case FaultKind::disk_short: between(6, 2); break;
+    // From the time of one read to that of some elections.
+    case FaultKind::disk_read_outage:
+      between(16, 3);
+      program.length = span_of((kMs / 10) << range(program.kind, number, 8, 0, 14));
+      break;
     case FaultKind::disk_rot:
     case FaultKind::disk_latent:
     case FaultKind::disk_misdirect_write:
@@ -433,6 +440,7 @@ std::vector<FaultProgram> PlanDraw::programs_at_sites() {
     // Strikes are many, so most are short; but a parcel that is late keeps nobody from working.
     const std::uint64_t doublings = range(kind, number, 24, 0, 8);
     if (program.length.ns > 0 && !is_mischief(kind)) program.length = span_of((2 * kMs) << doublings);
+    if (kind == FaultKind::disk_read_outage) program.length = span_of((kMs / 10) << doublings);
     if (sites == Sites::parcels && kind != FaultKind::net_drop)
       program.length = span_of((8 * kMs) << doublings);
     program.odds = 1u << range(kind, number, 25, 0, 3);

@@ -16,10 +16,13 @@ bool spoils_what_is_read(FaultKind kind) {
          kind == FaultKind::disk_lost_write || misreads(kind);
 }
 
-bool can_meet(FaultKind kind, io::DiskVerb verb) {
+bool can_meet(FaultKind kind, const io::DiskRequest& request) {
+  const io::DiskVerb verb = request.verb;
+  if (kind == FaultKind::disk_short) return moves_bytes(verb) && request.length > io::kSectorBytes;
   if (spoils_what_is_read(kind)) return verb == io::DiskVerb::read;
   if (kind == FaultKind::node_crash || kind == FaultKind::disk_full) return changes_something(verb);
   if (kind == FaultKind::disk_sync_error) return is_sync(verb);
+  if (kind == FaultKind::disk_read_outage) return verb == io::DiskVerb::read || verb == io::DiskVerb::open;
   return kind != FaultKind::disk_eio || (!is_sync(verb) && verb != io::DiskVerb::close);
 }
 
@@ -35,7 +38,8 @@ bool can_strike_at(Sites sites, FaultKind kind) {
     return kind == FaultKind::net_drop || kind == FaultKind::net_reorder || kind == FaultKind::net_duplicate;
   if (sites == Sites::requests) {
     return kind == FaultKind::node_crash || kind == FaultKind::disk_stall || kind == FaultKind::disk_eio ||
-           kind == FaultKind::disk_sync_error || kind == FaultKind::disk_full || spoils_what_is_read(kind);
+           kind == FaultKind::disk_short || kind == FaultKind::disk_sync_error ||
+           kind == FaultKind::disk_full || kind == FaultKind::disk_read_outage || spoils_what_is_read(kind);
   }
   return sites == Sites::none || (strikes(kind) && !makes_forget(kind) && !strikes_clients(kind));
 }
@@ -110,7 +114,7 @@ RequestFault Faults::asked(io::NodeId node, const io::DiskRequest& request) {
   const bool is_heir = world_.disk(node).caches_for_an_earlier_life();
   for (const std::size_t index : programs_at(Sites::requests)) {
     const FaultProgram& program = programs_[index];
-    if (!can_meet(program.kind, request.verb)) continue;
+    if (!can_meet(program.kind, request)) continue;
     const bool crashes = program.kind == FaultKind::node_crash;
     const std::uint32_t odds = is_heir && crashes ? std::min(program.odds, kOddsOfAnHeirMax) : program.odds;
     const auto strike = passes(index, node, is_heir ? ~site : site, odds);
@@ -128,7 +132,9 @@ RequestFault Faults::asked(io::NodeId node, const io::DiskRequest& request) {
     } else if (program.kind == FaultKind::disk_stall) {
       fault.delay = delay_of(program, *strike);
       world_.fire(program.kind, node);
-    } else if (!fail_request(program.kind, node, request, fault)) {
+    } else if (program.kind == FaultKind::disk_read_outage
+                   ? !begin_outage(program, *strike, node)
+                   : !fail_request(program.kind, node, request, fault)) {
       world_.counters().downgrade(program.kind);
       continue;
     }

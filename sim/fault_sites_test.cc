@@ -144,6 +144,28 @@ TEST(FaultSites, AReadIsMisreadJustThen) {
   EXPECT_EQ(routine.world.counters()[FaultKind::disk_stale_read].fired, 1u);
 }
 
+TEST(FaultSites, AReadIsCutShortAndDoesNotFail) {
+  // It could end in an error, as a write does: then nobody would be tried with a part of what was asked for.
+  Routine routine(1, "disk.short requests=1");
+  routine.ledger.describe(1, 0, {kBusy});
+  routine.world.disk(kBusy).install("usual", std::vector<std::byte>(2 * io::kSectorBytes, std::byte{1}));
+  routine.usual = open;
+  routine.later = request_of(read);
+  routine.later->length = 2 * io::kSectorBytes;
+  routine.run_half();
+  EXPECT_EQ(routine.world.counters()[FaultKind::disk_short].fired, 1u);
+  EXPECT_EQ(routine.did.count("disk read I/O error"), 0u);
+}
+
+TEST(FaultSites, ALifeMeetsOneOutage) {
+  // One after the other could take all attempts at a place, and the run blame the node for giving it up.
+  Routine routine(1, "disk.read_outage requests=1 length=10000");
+  routine.usual = open;
+  routine.run_half();
+  EXPECT_EQ(routine.did.count("disk open I/O error"), 1u);
+  EXPECT_FALSE(routine.ledger.lost(kBusy));
+}
+
 TEST(FaultSites, OneRequestFindsNoSpaceAndOthersDo) {
   // The disk could be full for as long as the program lasts, as it is by the clock.
   Routine often(1, "disk.full requests=1"), never(1, "disk.full requests=1000000");

@@ -125,7 +125,8 @@ class Accomplice final : public Mischief {
 };
 
 bool is_of_disks(FaultKind kind) {
-  return (kind >= FaultKind::disk_dirent_loss && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind);
+  return (kind >= FaultKind::disk_dirent_loss && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind) ||
+         kind == FaultKind::disk_read_outage;
 }
 
 // Five gossiping nodes and a client under one plan.

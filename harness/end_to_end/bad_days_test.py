@@ -146,7 +146,7 @@ class Days(unittest.TestCase):
 
     def setUp(self):
         self.leader = self.cluster.wait_for_leader()
-        self.follower = next(node for node in self.cluster.nodes if node != self.leader)
+        self.follower = next((node for node in self.cluster.nodes if node != self.leader), None)
         self.lives = self.lives_now()
         self.said = {node: len(self.words_of(node)) for node in self.cluster.nodes}
 
@@ -265,7 +265,7 @@ class FailingDisks(Days):
 
     def test_reads_that_fail(self):
         """A node that starts and cannot read its disk for a while could give up all that lies there, and begin anew."""
-        self.start_again_with("read-error", r"superblock: reading failed \(I/O error\); ", "sync|tables")
+        self.start_again_with("read-error", r"the disk reads nothing \(I/O error\); ", "sync|tables")
 
     def test_files_that_cannot_be_listed(self):
         """What the disk could not tell of for a moment could count as lost, and the node give up all that lies there."""
@@ -280,6 +280,32 @@ class FailingDisks(Days):
         self.wait_until_well()
         for node in self.cluster.nodes:
             self.assertNotIn("stopped", self.words_of(node)[self.said[node]:])
+
+
+class Outages(Days):
+    class Alone(BadDisks):
+        SETTINGS = BadDisks.SETTINGS + "cache_mib = 1\n"
+
+        def __init__(self, *arguments, **settings):
+            super().__init__(*arguments, nodes=1, **settings)
+
+    @classmethod
+    def setUpClass(cls):
+        cls.start(cls.Alone)
+
+    def test_reads_that_fail_while_a_node_serves(self):
+        """What could not be read for a moment could count as damaged for good; and a lone node has nobody to bring it back."""
+        self.lines += [base64.b64encode(os.urandom(3000)) for _ in range(1000)]
+        self.cluster.append(self.lines)
+        self.cluster.be(self.leader, "read-error")
+        with subprocess.Popen([REEL, "feed", *self.cluster.connect(), "--from", "0"], stdout=subprocess.DEVNULL) as reader:
+            try:
+                self.wait_for_words(self.leader, r"stopped: the disk reads nothing \(I/O error\).*; it starts again in ")
+            finally:
+                reader.kill()
+        self.cluster.be(self.leader, "")
+        self.assertEqual(self.wait_for_condition(self.leader, "ok")["findings"], [])
+        self.assertTrue(self.cluster.read() == self.lines, "it shows another log than was acknowledged")
 
 
 class LatentSectors(Days):

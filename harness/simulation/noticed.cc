@@ -123,6 +123,8 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::disk_eio, "node.stopped_by.failed_tables", kNamesItsCause},
     {FaultKind::disk_short, "node.stopped_by.device_error", kNamesItsCause},
     {FaultKind::disk_short, "group.short_read", kNamesItsCause},
+    {FaultKind::disk_read_outage, "node.stopped_by.device_error", kNamesItsCause},
+    {FaultKind::disk_read_outage, "group.read_failed", kNamesItsCause},
 
     {FaultKind::disk_sync_error, "node.stopped_by.failed_sync", kNamesItsCause},
     {FaultKind::disk_sync_error, "node.stopped_by.failed_tables", kNamesItsCause},

@@ -87,6 +87,7 @@ constexpr Explanation kExplanations[] = {
     {FaultKind::disk_eio, kTables, false},
     {FaultKind::disk_short, kDevice, false},
     {FaultKind::disk_short, kTables, false},
+    {FaultKind::disk_read_outage, kDevice, false},
     {FaultKind::disk_full, kNoSpace, false},
     {FaultKind::disk_full, kTables, false},
     {FaultKind::disk_read_only, kReadOnly, false},
@@ -128,8 +129,8 @@ bool explains(const sim::Disk& disk, std::string_view verdict) {
 bool explains_damage(const sim::Disk& disk) {
   return std::ranges::any_of(kExplanations, [&disk](const Explanation& one) {
     const std::string_view verdict = one.verdict;
-    const bool leaves_files_whole =
-        verdict == kNoDirectory || verdict == kForeign || verdict == kLater || verdict == kForgetting;
+    const bool leaves_files_whole = verdict == kNoDirectory || verdict == kForeign || verdict == kLater ||
+                                    verdict == kForgetting || one.kind == FaultKind::disk_read_outage;
     return !leaves_files_whole && has_met(disk, one);
   });
 }
