@@ -86,6 +86,7 @@ Disk::Submitted Disk::submit(io::DiskRequest&& request, io::Instant now, const R
   pending.serial = submissions_++;
   pending.covered = completions_;
   pending.fails = fault.fails;
+  pending.cut_short = fault.cut_short;
   if (now < outage_.until) [[unlikely]] {
     const io::DiskVerb verb = pending.request.verb;
     if ((verb == io::DiskVerb::read && outage_.reads) || (verb == io::DiskVerb::open && outage_.opens))
@@ -379,7 +380,7 @@ io::DiskStatus Disk::read(const Pending& pending, io::DiskResult& result) {
   if (misread_) [[unlikely]]
     misread(pending, buffer);
   result.data = std::move(buffer).freeze();
-  if (troubled_ || pending.fails) [[unlikely]]
+  if (troubled_ || pending.cut_short) [[unlikely]]
     shorten(result, pending);
   return io::DiskStatus::ok;
 }

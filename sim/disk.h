@@ -73,7 +73,8 @@ struct ReadOutage {
 // What befalls one request, and no other.
 struct RequestFault {
   io::Duration delay{};              // disk.stall
-  std::optional<FaultKind> fails{};  // disk.eio, disk.short, disk.sync_error, disk.full
+  std::optional<FaultKind> fails{};  // disk.eio, disk.sync_error, disk.full; disk.short of a write
+  bool cut_short = false;            // disk.short of a read
   // The same read has failed before: ever() takes that for disk.latent, as the process must.
   bool again = false;
 };
@@ -245,6 +246,7 @@ class Disk {
     std::uint64_t serial = 0;
     std::uint64_t covered = 0;  // completions that had happened at submission: what a sync covers
     std::optional<FaultKind> fails;
+    bool cut_short = false;
     bool live = false;
   };
   struct Completed {

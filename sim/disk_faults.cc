@@ -49,7 +49,10 @@ void Disk::fail_of_names(std::uint32_t after) {
 }
 
 void Disk::end_failures() {
-  for (Pending& pending : pending_) pending.fails.reset();
+  for (Pending& pending : pending_) {
+    pending.fails.reset();
+    pending.cut_short = false;
+  }
   names_before_failure_.reset();
   next_.reset();
   misread_.reset();
@@ -84,7 +87,7 @@ io::DiskStatus Disk::failure_of(const Pending& pending) {
     fired(FaultKind::disk_sync_error_sticky);
     return io::DiskStatus::io_error;
   }
-  if (pending.fails && (pending.fails != FaultKind::disk_short || verb != io::DiskVerb::read)) {
+  if (pending.fails) {
     fired(*pending.fails);
     return pending.fails == FaultKind::disk_full ? io::DiskStatus::no_space : io::DiskStatus::io_error;
   }
@@ -144,7 +147,7 @@ void Disk::fail_sync(const Pending& pending) {
 void Disk::shorten(io::DiskResult& result, const Pending& pending) {
   const std::uint64_t sectors = result.data.size() / io::kSectorBytes;
   if (sectors < 2) return;
-  if (pending.fails == FaultKind::disk_short) {
+  if (pending.cut_short) {
     fired(FaultKind::disk_short);
   } else if (!met(FaultKind::disk_short)) {
     return;

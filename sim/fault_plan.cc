@@ -425,6 +425,15 @@ void PlanDraw::thin_out(FaultSet& on) {
   }
 }
 
+// Of a strike at sites, if it is not what it would be by the clock. They are many, so most are short; but a parcel that is late
+// keeps nobody from working.
+std::optional<std::uint64_t> shortest_ns(Sites sites, const FaultProgram& program) {
+  if (sites == Sites::parcels && program.kind != FaultKind::net_drop) return 8 * kMs;
+  if (program.kind == FaultKind::disk_read_outage) return kMs / 10;
+  if (program.length.ns > 0 && !is_mischief(program.kind)) return 2 * kMs;
+  return std::nullopt;
+}
+
 // Without ids.
 std::vector<FaultProgram> PlanDraw::programs_at_sites() {
   std::vector<FaultProgram> programs;
@@ -437,12 +446,8 @@ std::vector<FaultProgram> PlanDraw::programs_at_sites() {
     FaultProgram program{.kind = kind, .sites = sites};
     fill_strikes(program, number);
     program.mean = {};
-    // Strikes are many, so most are short; but a parcel that is late keeps nobody from working.
     const std::uint64_t doublings = range(kind, number, 24, 0, 8);
-    if (program.length.ns > 0 && !is_mischief(kind)) program.length = span_of((2 * kMs) << doublings);
-    if (kind == FaultKind::disk_read_outage) program.length = span_of((kMs / 10) << doublings);
-    if (sites == Sites::parcels && kind != FaultKind::net_drop)
-      program.length = span_of((8 * kMs) << doublings);
+    if (const auto shortest = shortest_ns(sites, program)) program.length = span_of(*shortest << doublings);
     program.odds = 1u << range(kind, number, 25, 0, 3);
     if (sites == Sites::requests && coin(kind, number, 26, 0)) {
       one_target(program, number);  // it is struck often, while the others go on

@@ -127,18 +127,22 @@ RequestFault Faults::asked(io::NodeId node, const io::DiskRequest& request) {
                 });
       continue;
     }
+    bool granted = true;
     if (crashes) {
       crash_at_request(program, *strike, node, is_heir);
     } else if (program.kind == FaultKind::disk_stall) {
       fault.delay = delay_of(program, *strike);
       world_.fire(program.kind, node);
-    } else if (program.kind == FaultKind::disk_read_outage
-                   ? !begin_outage(program, *strike, node)
-                   : !fail_request(program.kind, node, request, fault)) {
-      world_.counters().downgrade(program.kind);
-      continue;
+    } else if (program.kind == FaultKind::disk_read_outage) {
+      granted = begin_outage(program, *strike, node);
+    } else {
+      granted = fail_request(program.kind, node, request, fault);
     }
-    record_strike(program, node, world_.disk(node).describe(request));
+    if (granted) {
+      record_strike(program, node, world_.disk(node).describe(request));
+    } else {
+      world_.counters().downgrade(program.kind);
+    }
   }
   return fault;
 }
@@ -157,7 +161,8 @@ bool Faults::fail_request(FaultKind kind, io::NodeId node, const io::DiskRequest
                           RequestFault& fault) {
   const bool again = fails_again(node, request);
   if (!ledger_.grant({node, again ? LossClass::damage : LossClass::device, kind})) return false;
-  fault.fails = kind;
+  fault.cut_short = kind == FaultKind::disk_short && request.verb == io::DiskVerb::read;
+  fault.fails = fault.cut_short ? std::nullopt : std::optional(kind);
   fault.again = again;
   return true;
 }

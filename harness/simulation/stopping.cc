@@ -62,8 +62,10 @@ constexpr Phrase kPhrases[] = {
 struct Explanation {
   FaultKind kind;
   const char* verdict;
-  bool stays;  // the fault is there for good; else it must have come in this life
+  bool stays;                 // the fault is there for good; else it must have come in this life
+  bool spares_files = false;  // so it explains no damage that a node finds
 };
+constexpr bool kSparesFiles = true;
 constexpr Explanation kExplanations[] = {
     {FaultKind::disk_rot, kDamage, true},
     {FaultKind::disk_rot_quorum, kDamage, true},
@@ -87,16 +89,16 @@ constexpr Explanation kExplanations[] = {
     {FaultKind::disk_eio, kTables, false},
     {FaultKind::disk_short, kDevice, false},
     {FaultKind::disk_short, kTables, false},
-    {FaultKind::disk_read_outage, kDevice, false},
+    {FaultKind::disk_read_outage, kDevice, false, kSparesFiles},
     {FaultKind::disk_full, kNoSpace, false},
     {FaultKind::disk_full, kTables, false},
     {FaultKind::disk_read_only, kReadOnly, false},
     {FaultKind::disk_read_only, kTables, false},
-    {FaultKind::disk_wiped, kNoDirectory, true},
-    {FaultKind::disk_swapped, kForeign, true},
-    {FaultKind::node_upgrade, kLater, true},
-    {FaultKind::disk_old_copy, kForgetting, true},
-    {FaultKind::disk_lying_sync, kForgetting, true},
+    {FaultKind::disk_wiped, kNoDirectory, true, kSparesFiles},
+    {FaultKind::disk_swapped, kForeign, true, kSparesFiles},
+    {FaultKind::node_upgrade, kLater, true, kSparesFiles},
+    {FaultKind::disk_old_copy, kForgetting, true, kSparesFiles},
+    {FaultKind::disk_lying_sync, kForgetting, true, kSparesFiles},
     // A part of it was written, and tells of the rest.
     {FaultKind::disk_lying_sync, kDamage, true},
     {FaultKind::disk_lying_sync, kMisplaced, true},  // a file has its old name again
@@ -127,12 +129,8 @@ bool explains(const sim::Disk& disk, std::string_view verdict) {
 }
 
 bool explains_damage(const sim::Disk& disk) {
-  return std::ranges::any_of(kExplanations, [&disk](const Explanation& one) {
-    const std::string_view verdict = one.verdict;
-    const bool leaves_files_whole = verdict == kNoDirectory || verdict == kForeign || verdict == kLater ||
-                                    verdict == kForgetting || one.kind == FaultKind::disk_read_outage;
-    return !leaves_files_whole && has_met(disk, one);
-  });
+  return std::ranges::any_of(
+      kExplanations, [&disk](const Explanation& one) { return !one.spares_files && has_met(disk, one); });
 }
 
 }  // namespace reel::harness
