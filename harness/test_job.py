@@ -9,11 +9,13 @@ more the longer they run, are left out when a slow machine has no time for them:
 import contextlib
 import itertools
 import os
+import re
 import signal
 import subprocess
 import sys
 import time
 import xml.etree.ElementTree as xml
+import zlib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -25,10 +27,17 @@ AIM_CI_S = 60 * 60  # a campaign that would end later waits for its turn
 RESERVE_S = 15  # for the summary and for processes to die
 HUNT_MIN_S, HUNT_MAX_S = 8 * 60, 15 * 60  # of planted bugs
 AFTER_HUNT_S = 10 * 60
+LONG_TEST_S = 1.0  # without sanitizers; with them it takes several times that
+TURNS_OF_LONG_TESTS = 4
 LAST_WORDS = 25  # lines of a failed test or stage that the summary says again
 LAST_SPEAKERS = 8  # for so many of them
 
 FAULT_CLASSES = ("net", "disk", "clock", "node", "client", "admin", "load")
+# Simulations, of which a stage of their own has more, and programs that start real nodes by the dozen, which want three cores' worth
+# of work each under sanitizers; one installs a package, which nobody links with sanitizers inside. And the largest search with
+# healing, minutes there; a smaller one with a lost disk is among Changes.
+NOT_SANITIZED = (r"^(backup|bad_days|durability|torture|bench|client_library|golden_traces)$|^CrashEnumeration\.WithSplitSectors$"
+                 r"|^(Noticed|Shrink|Situations|Simulation|Refinement)[./]|^Liveness\.NoLostDiskIsADeadEnd$")
 SCRIPTS = ("harness/install", "harness/build", "harness/run", "harness/test", "harness/tune", "harness/checks/format",
            "harness/checks/replay_traces", ".ci/run", "fuzz/run_fuzzers")
 
@@ -205,6 +214,17 @@ def commit_number():
     return int(done.stdout or 0)
 
 
+def long_tests_off_turn(report, number):
+    """Patterns for those that took long by this report of ctest, and are for another commit's sanitizers.
+
+    They pass the same code again and again, and have all just passed without sanitizers.
+    """
+    cases = xml.parse(report).getroot().findall("testcase") if report.is_file() else []
+    names = [case.get("name") for case in cases if float(case.get("time", 0)) > LONG_TEST_S]
+    return [f"^{re.escape(name)}$" for name in names
+            if (zlib.crc32(name.encode()) + number) % TURNS_OF_LONG_TESTS != 0 and not re.search(NOT_SANITIZED, name)]
+
+
 def deeper(run):
     """What CI adds. Seeds, classes of faults and the eighth of the planted bugs rotate with the number of commits, so a failure can be repeated.
 
@@ -229,12 +249,9 @@ def deeper(run):
     build_stage(run, "asan", [], 2400)
     # The same is found, and no stack is walked for each allocation. Run a failing test by hand for the whole stack of an allocation.
     os.environ.setdefault("ASAN_OPTIONS", "malloc_context_size=3")
-    # Left out are simulations, of which the next stage has more, and programs that start real nodes by the dozen, which want
-    # three cores' worth of work each under sanitizers; one installs a package, which nobody links with sanitizers inside.
-    # And the largest search with healing, minutes here; a smaller one with a lost disk is among Changes.
-    ctest(run, "tests under sanitizers", BUILD / "asan", 1800, ["build asan"], "--exclude-regex",
-          r"^(backup|bad_days|durability|torture|bench|client_library|golden_traces)$|^CrashEnumeration\.WithSplitSectors$"
-          r"|^(Noticed|Shrink|Situations|Simulation|Refinement)[./]|^Liveness\.NoLostDiskIsADeadEnd$")
+    off_turn = long_tests_off_turn(BUILD / "release/ctest.xml", number)
+    run.say(f"\n{len(off_turn)} long tests run under sanitizers with other commits")
+    ctest(run, "tests under sanitizers", BUILD / "asan", 1800, ["build asan"], "--exclude-regex", "|".join([NOT_SANITIZED, *off_turn]))
     sanitized = program("asan", "reel-sim")
     # Another compiler, hardly any optimisation, and every allocation elsewhere.
     run.campaign("identity", ["harness/checks/identity.py", f"{program('release', 'reel')}=30", f"{sanitized}=30"], 120,
