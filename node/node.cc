@@ -173,6 +173,7 @@ void Node::continue_boot(const io::Now& now, Effects& out) {
     }
     if (id.value <= creating_) {
       add_group(in_manifest, std::move(log), out);
+      if (halted_) return;  // the next one would take its place
     } else if (!log.entries.empty() || hard_states_->get(id).term != Term()) {
       return halt({StopCode::damaged, std::string("the manifest skips a group: ") + journal::kMakeAnew}, out);
     } else if (out.wants_notes) {
@@ -243,6 +244,7 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
     const std::uint32_t room = journal::groups_max(options_.journal, group.configuration);
     coordinator.emplace(creating_, std::min(options_.partitions_max, room), options.rare);
   }
+  REEL_ASSERT(group.group.value == groups_.size() + 1);
   groups_.push_back(std::make_unique<Group>(group.group, options, std::move(state), std::move(snapshots),
                                             std::move(coordinator)));
   groups_.back()->limit_memory(memory_bytes_);
