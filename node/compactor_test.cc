@@ -46,6 +46,12 @@ CompactorOptions small_options() {
   return options;
 }
 
+CompactorOptions with_blocks_of(std::uint32_t bytes) {
+  CompactorOptions options = small_options();
+  options.writer.block_bytes = bytes;
+  return options;
+}
+
 // A partition's log, and one node's compactor on a disk of its own.
 struct Partition {
   log::LogState state;
@@ -549,8 +555,7 @@ struct Damaged {
   Partition follower;
   segments::Position written;
 
-  explicit Damaged(std::uint64_t seed) {
-    leader.options.writer.block_bytes = static_cast<std::uint32_t>(300 << draw(seed, 1, 5));
+  explicit Damaged(std::uint64_t seed) : leader(with_blocks_of(300u << draw(seed, 1, 5))) {
     for (Partition* node : {&leader, &follower}) {
       for (std::uint64_t i = 0; i < 4; ++i) {
         node->grow(node == &leader ? 20 : 5 + draw(seed, 2 + i, 15));
@@ -718,6 +723,40 @@ TEST(Mender, ReplacesABrokenFileOnlyAsAWhole) {
     shelf.settle();
     EXPECT_TRUE(mender.failed());
     EXPECT_FALSE(next_mending(shelf.archive, kGroup, nodes.written, TxnId(UINT64_MAX), place));
+  }
+}
+
+// A node has lost its states, and packs its log anew. Could the mender make the very segment that the compactor is at?
+TEST(Mender, LeavesWhatIsYetToBePackedAlone) {
+  Damaged nodes(3);
+  const auto files = nodes.follower.shelf.archive.files(kGroup, FileKind::segment);
+  journal::TestDisk::Image image = nodes.follower.shelf.disk.image();
+  for (const segments::Summary& file : std::span(files).subspan(1)) {
+    for (auto& [at, sector] : image.at(text_of(file.name())).sectors)
+      sector = Bytes::copy_of(std::vector(sector.size(), std::byte{1}));
+  }
+  image.erase(text_of(files.at(1).name()));
+  Shelf shelf{journal::TestDisk(image)};
+  EXPECT_TRUE(next_mending(shelf.archive, kGroup, nodes.written, TxnId()));
+  EXPECT_FALSE(next_mending(shelf.archive, kGroup, files[0].end, TxnId()));
+}
+
+// Segments may overlap. Could a block of one that goes on behind the end of another make each try at that one fail?
+TEST(Mender, TakesOfABlockHereWhatIsWanted) {
+  Partition node(with_blocks_of(1u << 13));  // several entries in each
+  node.grow(20);
+  node.compact(false);
+  for (Index last(1); last < Index(12); ++last) {
+    Shelf shelf{journal::TestDisk(node.shelf.disk.image())};
+    Mender mender(segments::kTestStamp, kGroup, small_options(),
+                  {.first = Index(1), .last = last, .begin = segments::Position{}, .bound = {64, 1u << 20}});
+    shelf.writer = [&](const auto& result, auto& out) { return mender.on_disk(result, out); };
+    for (int turn = 0; turn < 100; ++turn) {
+      mender.step(shelf.archive, shelf.queue);
+      shelf.settle();
+    }
+    ASSERT_NE(mender.written(), nullptr) << last.value;
+    EXPECT_EQ(mender.written()->summary.end.entry.index, last);
   }
 }
 

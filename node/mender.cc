@@ -50,7 +50,8 @@ std::optional<Mending> MendingSearch::damage(Index behind) const {
     if (!can_be_mended(each)) continue;
     const auto old = std::ranges::find(files, each.file, &segments::Summary::name);
     if (old == files.end()) {
-      const Index last = each.last.value > 0 ? each.last : written.entry.index;
+      // What lies behind `written` is the compactor's, who may be making it just now.
+      const Index last = each.last.value > 0 ? std::min(each.last, written.entry.index) : written.entry.index;
       if (auto what = lacking(each.first, last, behind)) return what;
     } else if (each.file.index > behind) {
       if (old + 1 != files.end() && is_superseded(*old, old[1], low_water)) continue;
@@ -133,13 +134,14 @@ bool Mender::step(segments::Archive& archive, DiskQueue& out) {
   const auto block = archive.read_stored(group_, next(), out);
   if (!block && block.error() == Lack::pending) return false;
   if (!file_ && what_.begin) begin(*what_.begin, out);
-  if (block && file_ && file_->add_stored(*block, out)) {
-    raw_bytes_ += segments::decode_block_head(block->span().first(segments::kBlockHeadBytes))->raw_bytes;
-    end_if_full(out);
-    return true;
-  }
-  if (block && file_ && raw_bytes_ == 0) {  // a rest begins within a block
+  if (block && file_) {
     const auto head = segments::decode_block_head(block->span().first(segments::kBlockHeadBytes));
+    if (head->end.entry.index <= what_.last && file_->add_stored(*block, out)) {
+      raw_bytes_ += head->raw_bytes;
+      end_if_full(out);
+      return true;
+    }
+    // A rest begins within a block; and another segment that holds these entries too may be cut elsewhere.
     elsewhere_ = std::min(head->end.entry.index, what_.last);
     if (take_block(*block, out)) return true;
   }

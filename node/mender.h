@@ -39,7 +39,7 @@ struct MendingPlace {
   bool operator==(const MendingPlace&) const = default;
 };
 // What to make anew next: the first segment of the group that has damage, or the first gap. `written`: history reaches so far,
-// says whoever wrote it. `low_water`: it begins there or earlier, unless something is lost. If `behind` lies in a gap, the rest of that
+// says whoever wrote it; nothing behind that is mended. `low_water`: it begins there or earlier, unless something is lost. If `behind` lies in a gap, the rest of that
 // comes next, from a place that `draw` chooses: O(log entries) tries are expected to find where a loss ends, and each round tries
 // other places. nullopt: nothing that others could help with.
 [[nodiscard]] std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group,
