@@ -159,11 +159,23 @@ std::optional<segments::BlockHead> CatchUp::head_of_history(const Bytes& block) 
   return *head;
 }
 
-bool CatchUp::skips(const ArchiveReply& reply, TxnId low_water) const {
+// Of its first block, if it brings the history that comes next.
+std::optional<segments::BlockHead> CatchUp::head_of_answer(const ArchiveReply& reply) const {
   if (!brings_history() || reply.snapshot || reply.index != next_entry() || reply.blocks.empty())
-    return false;
-  const auto head = head_of_history(reply.blocks.front());
+    return std::nullopt;
+  return head_of_history(reply.blocks.front());
+}
+
+bool CatchUp::skips(const ArchiveReply& reply, TxnId low_water) const {
+  const auto head = head_of_answer(reply);
   return head && head->begin.entry.index >= next_entry() && head->begin.next_id > low_water;
+}
+
+std::optional<Index> CatchUp::segment_begun_by(const ArchiveReply& reply) const {
+  const auto head = head_of_answer(reply);
+  if (!head || segment_ || ahead_.asks || head->begin.entry.index >= snapshot_.end.entry.index)
+    return std::nullopt;
+  return std::max(head->begin.entry.index + 1, next_entry());
 }
 
 bool CatchUp::look_ahead() {

@@ -61,6 +61,8 @@ class CatchUp {
   Index next_entry() const { return (segment_ ? segment_->end() : history_).entry.index + 1; }
   // The answer is to the question, and begins behind what was asked for although the cluster has not dropped all that.
   [[nodiscard]] bool skips(const ArchiveReply& reply, TxnId low_water) const;
+  // The first entry of the segment that take() would begin with this answer, if any.
+  [[nodiscard]] std::optional<Index> segment_begun_by(const ArchiveReply& reply) const;
   // Before next_entry() is asked for, finds a block that holds it or soon follows it: at twice the distance each time, up to the
   // snapshot. Once for each next_entry(). True until that has ended. Requires brings_history().
   bool look_ahead();
@@ -101,6 +103,7 @@ class CatchUp {
     EntryId end;
   };
   std::optional<segments::BlockHead> head_of_history(const Bytes& block) const;
+  std::optional<segments::BlockHead> head_of_answer(const ArchiveReply& reply) const;
   void take_ahead(const ArchiveReply& reply);
   bool take_answer(const ArchiveReply& reply, DiskQueue& out);
   bool take_snapshot(const ArchiveReply& reply, DiskQueue& out);

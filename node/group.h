@@ -445,6 +445,7 @@ class Group {
     return packs_early_ || uncompacted_bytes_ >= options_.compactor.segment_bytes;
   }
   bool has_reason_to_compact(const Context& context) const;
+  bool is_in_the_way(const segments::FileName& snapshot, const Context& context) const;
   bool begin_compaction(Context& context);
   bool hand_over(Context& context);
   void keep_sealed(const std::vector<segments::Seal>& sealed, Context& context);
@@ -458,6 +459,8 @@ class Group {
   void forget_to(Index last, Context& context);
   void catch_up(Context& context);
   bool can_begin_segment(const Context& context) const;
+  bool waits_for_name(Index first, Context& context);
+  bool has_name_for(const ArchiveReply& reply, Context& context);
   bool may_rescue() const;
   std::optional<Index> next_to_rescue() const;
   bool rescue_from_log(Context& context);
@@ -477,7 +480,8 @@ class Group {
   bool mend_from_log(Context& context);
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;
-  void remove_damage_ahead(Context& context);
+  const char* why_needless(const segments::Damage& damage, const Context& context) const;
+  void remove_needless_damage(Context& context);
   void give_up_damaged_snapshots(Context& context);
   bool repair_from_history(Index last, Context& context);
   TxnId low_water(const Context& context) const;
@@ -591,6 +595,7 @@ class Group {
   std::optional<Front> front_;
   std::optional<CatchUp> catch_up_;
   NodeId catch_up_from_;
+  Index made_way_;  // the name of the broken segment that this catch-up has last tried to remove
   io::Instant ask_at_ = io::kNever;
   bool asked_ = false;  // and nothing came since
   Setbacks setbacks_;

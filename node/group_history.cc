@@ -149,6 +149,15 @@ bool Group::has_reason_to_compact(const Context& context) const {
          options_.rare.armed(rare_place("group.compacts_early"));
 }
 
+// The state is to be saved under the name of one that is damaged, or that was brought when the log turned out to be faster. Until the
+// trailing state has come as far, the log cannot begin behind that; and a partition may never get another entry.
+bool Group::is_in_the_way(const segments::FileName& snapshot, const Context& context) const {
+  if (std::ranges::count(damaged_snapshots(context), snapshot) > 0) return true;
+  const auto whole = context.archive.files(id_, segments::FileKind::snapshot);
+  return snapshot.index >= compactor_->next() &&
+         std::ranges::count(whole, snapshot, &segments::Summary::name) > 0;
+}
+
 bool Group::begin_compaction(Context& context) {
   const bool pins = context.pinned == id_;
   const bool all = pins || saves_anew_ || saves_now_;
@@ -170,11 +179,10 @@ bool Group::begin_compaction(Context& context) {
   if (context.compactions >= options_.compactions_max || last < compactor_->written().entry.index)
     return false;
   const segments::FileName snapshot{id_, segments::FileKind::snapshot, last};
-  const std::vector<segments::FileName> damaged = damaged_snapshots(context);
-  const bool replaces = std::ranges::find(damaged, snapshot) != damaged.end();
+  const bool replaces = is_in_the_way(snapshot, context);
   if ((!replaces && !context.archive.free(snapshot)) ||
       !context.archive.free({id_, segments::FileKind::segment, compactor_->written().entry.index + 1})) {
-    return false;  // brought from elsewhere, or damaged and on its way out
+    return false;  // saved already, or on its way out
   }
   compacts_later_ = false;
   note(NoteMark{pins ? "group.compacts_for_the_journal" : "group.compacts"}, context);
@@ -305,12 +313,7 @@ bool Group::on_archive(const io::DiskResult& result, Context& context) {
   if (!catch_up_ || !catch_up_->on_disk(result, context.out.disk)) return false;
   if (!resumed && catch_up_->resumed()) note(NoteMark{"group.snapshot_resumed"}, context);
   keep_sealed(catch_up_->take_sealed(), context);
-  const std::optional<segments::FileName> leftover = catch_up_->take_leftover();
-  if (!leftover) return true;
-  context.archive.add_leftover(*leftover);
-  // It stays until there is a state again, and each further try would fetch a whole one in vain.
-  if (!compactor_ && leftover->kind == segments::FileKind::segment)
-    setbacks_.failures = std::max(setbacks_.failures, kCatchUpsWithHistory - 1);
+  if (const auto name = catch_up_->take_leftover()) context.archive.add_leftover(*name);
   return true;
 }
 
@@ -331,15 +334,16 @@ void Group::handle(raft::SnapshotNeeded& effect, Context& context) {
 // False: one may never, since the cluster has dropped it; the trailing state gets past it only by a snapshot.
 bool Group::repair_from_history(Index last, Context& context) {
   FetchReply found;
-  bool dropped = false;
+  std::optional<Index> lacking;  // the first one
   for (const raft::Fault& fault : core_.faults()) {
     if (fault.index > last) break;
     if (auto entry = entry_in_history(fault.index, context)) {
       found.entries.push_back(std::move(*entry));
-    } else if (entry.error() != segments::Lack::pending) {
-      dropped = dropped || is_before_low_water(fault.index, context);
+    } else if (entry.error() != segments::Lack::pending && !lacking) {
+      lacking = fault.index;
     }
   }
+  const bool dropped = lacking && is_before_low_water(*lacking, context);
   if (!found.entries.empty()) take_bodies(found, context);
   return !dropped;
 }
@@ -351,8 +355,14 @@ TxnId Group::low_water(const Context& context) const {
 // Also of a mark that never rose: earlier releases dropped segments without transactions then.
 bool Group::is_before_low_water(Index entry, const Context& context) const {
   const TxnId mark = low_water(context);
-  if (mark < state_.first_id()) return false;
-  return mark >= state_.next_id() || entry < state_.entry_of(mark);
+  if (mark >= state_.first_id()) return mark >= state_.next_id() || entry < state_.entry_of(mark);
+  // The log reaches further back than a state that was loaded knows places in it; the seals know some.
+  const auto lies_between = [&](const segments::Position& edge) {
+    return entry <= edge.entry.index && edge.next_id <= mark;
+  };
+  return std::ranges::any_of(
+      context.archive.files(id_, segments::FileKind::segment),
+      [&](const segments::Summary& one) { return lies_between(one.begin) || lies_between(one.end); });
 }
 
 // Nothing happens while others are at work on the files.
@@ -375,6 +385,7 @@ void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
     context.archive.remove_drafts(id_, wanted, context.out.disk);
   }
   catch_up_from_ = from;
+  made_way_ = Index();
   ask_at_ = context.now.monotonic;
 }
 
@@ -431,9 +442,33 @@ bool Group::rescue_from_log(Context& context) {
   return false;
 }
 
-// A broken file under its name is not mended before there is a state again.
 bool Group::can_begin_segment(const Context& context) const {
   return context.archive.free({id_, segments::FileKind::segment, catch_up_->next_entry()});
+}
+
+// For a segment whose first entry is at hand. Nothing is mended during a catch-up, so a broken file of that name goes; one try,
+// since a disk that does not let go of it must not keep the state from coming.
+bool Group::waits_for_name(Index first, Context& context) {
+  const segments::FileName name{id_, segments::FileKind::segment, first};
+  const auto problem = context.archive.broken(name);
+  const bool may_go = problem == segments::Problem::damaged || problem == segments::Problem::unreadable;
+  if (may_go && std::exchange(made_way_, first) != first) {
+    note(NoteMark{"group.broken_segment_makes_way"}, context);
+    context.archive.remove(name, context.out.disk);
+  }
+  return context.archive.removes_from(name);
+}
+
+// Whether the answer can be taken now. A file that may be read again some day gives way only if the log has something to lose: else
+// the state alone will do, and the mender replaces it as a whole.
+bool Group::has_name_for(const ArchiveReply& reply, Context& context) {
+  const std::optional<Index> first = catch_up_->segment_begun_by(reply);
+  if (!first) return true;
+  const auto problem = context.archive.broken({id_, segments::FileKind::segment, *first});
+  if (problem != segments::Problem::unreadable || next_to_rescue()) return !waits_for_name(*first, context);
+  note(NoteMark{"group.state_alone_will_do"}, context);
+  catch_up_->leave_history_out();
+  return false;
 }
 
 void Group::catch_up(Context& context) {
@@ -450,6 +485,11 @@ void Group::catch_up(Context& context) {
   }
   const bool rescues =
       setbacks_.any() || REEL_BUGGIFY(options_.rare, "group.prefers_its_log", core_.last_index().value);
+  if (rescues && may_rescue() && next_to_rescue() == catch_up_->next_entry() &&
+      waits_for_name(catch_up_->next_entry(), context)) {
+    ask_at_ = context.now.monotonic + options_.heartbeat_interval;
+    return;
+  }
   const bool can_write = can_begin_segment(context);
   if (rescues && can_write && rescue_from_log(context)) return;
   const bool looks = rescues && may_rescue() && !next_to_rescue() && catch_up_->look_ahead();
@@ -503,7 +543,7 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
   const bool skips = may_rescue() && catch_up_->skips(reply, low_water(context));
   if (skips && (!setbacks_.any() || (can_begin_segment(context) && next_to_rescue() == reply.index))) {
     setbacks_.skipped = true;  // the log comes first
-  } else if (!catch_up_->take(from, reply, context.out.disk)) {
+  } else if (!has_name_for(reply, context) || !catch_up_->take(from, reply, context.out.disk)) {
     return;
   }
   catch_up_from_ = from;

@@ -89,7 +89,7 @@ void Group::look_for_damage(Context& context) {
   mend_at_ = context.now.monotonic + options_.election_timeout;
   if (is_loading() || catch_up_ || context.archive.replacing(id_)) return;
   mend_at_ = io::kNever;
-  remove_damage_ahead(context);
+  remove_needless_damage(context);
   give_up_damaged_snapshots(context);
   const segments::Position& written = compactor_->written();
   const TxnId low_water = context.cluster == nullptr ? TxnId(UINT64_MAX) : context.cluster->low_water(id_);
@@ -108,14 +108,32 @@ void Group::look_for_damage(Context& context) {
   mend_at_ = mend_ask_at_ = context.now.monotonic;
 }
 
-// Nothing here rests on files of what this node has yet to apply or to pack, and their names are needed for that.
-void Group::remove_damage_ahead(Context& context) {
+// A mark that says why this damaged file goes instead of being mended; nullptr: it stays.
+const char* Group::why_needless(const segments::Damage& damage, const Context& context) const {
+  if (damage.problem == segments::Problem::unsupported || damage.problem == segments::Problem::missing)
+    return nullptr;
+  const segments::Position& written = compactor_->written();
+  // Nothing here rests on files of what this node has yet to apply or to pack, and their names are needed for that.
+  const bool ahead = damage.file.kind == segments::FileKind::segment
+                         ? damage.last.value == 0 && damage.first > written.entry.index
+                         : damage.file.index > state_.applied();
+  if (ahead) return "group.damage_ahead_goes";
+  if (damage.file.kind != segments::FileKind::segment) return nullptr;
+  // Nobody can mend what the cluster has dropped, and retention waits for a segment that may never follow.
+  const TxnId mark = low_water(context);
+  if (mark > TxnId() && written.next_id <= mark) return "group.dropped_damage_goes";
+  // A catch-up cuts history where others do, and may have brought all that a broken file held under another name.
+  const Index last = damage.last.value > 0 ? damage.last : written.entry.index;
+  const bool brought =
+      context.archive.broken(damage.file) && context.archive.has_whole_segment(id_, damage.first, last);
+  return brought ? "group.covered_damage_goes" : nullptr;
+}
+
+void Group::remove_needless_damage(Context& context) {
   for (const segments::Damage& damage : context.archive.damages(id_)) {
-    const bool ahead = damage.file.kind == segments::FileKind::segment
-                           ? damage.last.value == 0 && damage.first > compactor_->written().entry.index
-                           : damage.file.index > state_.applied();
-    if (!ahead || damage.problem == segments::Problem::unsupported) continue;
-    note(NoteMark{"group.damage_ahead_goes"}, context);
+    const char* const why = why_needless(damage, context);
+    if (why == nullptr) continue;
+    note(NoteMark{why}, context);
     context.archive.remove(damage.file, context.out.disk);
     mend_at_ = context.now.monotonic + options_.election_timeout;  // if the disk refuses: not again at once
   }

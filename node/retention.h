@@ -9,7 +9,7 @@
 // - all of it precedes `before`, or was read by all reader groups, if `once_read` says so;
 // and no reader group has any of it left to read. Whatever the limits say, a node keeps
 // - what its own log still holds: that begins behind a snapshot, and recovery needs nothing before it;
-// - its newest segment, which says where history ends;
+// - its newest segment, which says where history ends, unless it is damaged (group_mending.cc);
 // - all whole segments, until a first mark has risen.
 //
 // A partition with little traffic would not fill a segment for weeks, and keep everything in its log. Unless bytes are its only limit

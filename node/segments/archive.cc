@@ -105,6 +105,11 @@ bool Archive::free(const FileName& name) const {
          !leaving_.contains(name);
 }
 
+std::optional<Problem> Archive::broken(const FileName& name) const {
+  const auto it = broken_.find(name);
+  return it == broken_.end() ? std::nullopt : std::optional(it->second);
+}
+
 std::optional<Seal> Archive::take_draft(GroupId group, Index wanted) {
   const auto it = drafts_.lower_bound({group, FileKind::snapshot, wanted});
   if (it == drafts_.end() || it->first.group != group) return std::nullopt;
@@ -389,6 +394,14 @@ bool Archive::holds(GroupId group, Index first, Index last) const {
     return damage.file.kind == FileKind::segment && damage.first <= last &&
            (damage.last.value == 0 || damage.last >= first) && damage.first.value > 0;
   });
+}
+
+bool Archive::has_whole_segment(GroupId group, Index first, Index last) const {
+  const auto behind = files_.upper_bound({group, FileKind::segment, first});
+  if (behind == files_.begin()) return false;
+  const auto& [name, file] = *std::prev(behind);
+  return name.group == group && name.kind == FileKind::segment && file.seal.summary.end.entry.index >= last &&
+         !file.problem && file.damages.empty();
 }
 
 void Archive::count_damage(GroupId group, std::int64_t more) {

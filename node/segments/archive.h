@@ -115,6 +115,10 @@ class Archive {
   void remove_drafts(GroupId group, Index last, node::DiskQueue& out);
   // Nothing is left of a file of this name: a writer may make one.
   [[nodiscard]] bool free(const FileName& name) const;
+  // Of a file that is there, and of which no seal will do: why.
+  [[nodiscard]] std::optional<Problem> broken(const FileName& name) const;
+  // One segment holds all of these entries, and no damage of it is known.
+  [[nodiscard]] bool has_whole_segment(GroupId group, Index first, Index last) const;
   // The whole ones, in the order of their indexes.
   [[nodiscard]] std::vector<Summary> files(GroupId group, FileKind kind) const;
   // The whole segments of a group by number, from the oldest on; nullptr: there are not so many. Valid until the next call that
