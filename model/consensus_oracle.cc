@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <ranges>
 #include <utility>
 
 #include "io/ports/assert.h"
@@ -155,21 +156,21 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
     replica.lost_log.assign(replica.log.begin(),
                             replica.log.begin() + static_cast<std::ptrdiff_t>(durable.value + 1));
     replica.owes = group.last_committed();
-    // A candidacy in a term that nobody else has entered ends with the disk: only that life could have counted its own vote, and
-    // nobody can tell a later one of it.
-    Term of_others;
-    for (const Replica& other : group.replicas) {
-      if (&other != &replica) of_others = std::max(of_others, other.hard_state.term);
-    }
-    for (std::uint64_t t = of_others.value + 1; is_voter(slot) && t < group.terms.size(); ++t) {
-      TermRecord& record = group.terms[t];
-      if (record.leader == 0 && record.votes[slot] == slot + 1) record.votes[slot] = 0;
-    }
   }
   replica.alive = replica.known = true;
   replica.life = life;
   replica.hard_state = note.hard_state;
   replica.role = Role::follower;
+  // A candidacy in a term that nobody else is in ends with the disk: only that life could have counted its own vote, and nobody
+  // can tell a later one of it. Others may leave that term only now, with what they had not synced.
+  Term highest;
+  for (const Replica& each : group.replicas) highest = std::max(highest, each.hard_state.term);
+  for (Slot voter = 0; is_voter(voter) && voter < group.replicas.size(); ++voter) {
+    if (!group.replicas[voter].hard_state.forgot) continue;
+    for (TermRecord& record : group.terms | std::views::drop(highest.value + 1)) {
+      if (record.leader == 0 && record.votes[voter] == voter + 1) record.votes[voter] = 0;
+    }
+  }
   // A snapshot that does not fit the log takes its place (Raft, figure 13), and the crash may have come before the node heard that it
   // had. That it is of what was committed is checked below.
   const bool installed =

@@ -535,6 +535,25 @@ TEST(ConsensusOracle, ACandidacyThatNobodyHeardOfEndsWithItsDisk) {
   }
 }
 
+TEST(ConsensusOracle, ACandidacyEndsWithTheLastWhoWasInItsTerm) {
+  // A node could be held to a vote because another one was in that term, though that one comes back without it.
+  for (const bool synced : {false, true}) {
+    Cluster cluster;
+    EXPECT_EQ(cluster.state(kB, 1, kB), "");
+    EXPECT_EQ(cluster.state(kC, 1), "");
+    cluster.crash(kB);
+    cluster.crash(kC);
+    cluster.set_life(kB, 9);
+    cluster.set_life(kC, 9);
+    EXPECT_EQ(cluster.tell(kB, node::NoteBooted{kGroup, {{}, {}, true}, Index(1), {}, {}}), "");
+    EXPECT_EQ(cluster.tell(kC, node::NoteBooted{kGroup, {Term(synced ? 1 : 0), {}, false}, Index(1), {}, {}}),
+              "");
+    EXPECT_EQ(cluster.state(kB, 0), "");
+    EXPECT_EQ(cluster.state(kA, 1, kA), "");
+    EXPECT_EQ(cluster.state(kB, 1, kA), synced ? "hard-state" : "");
+  }
+}
+
 TEST(ConsensusOracle, ATruncationThatWasNotDurable) {
   // After a truncation either log may come back, until the new entries are durable; then what was cut must
   // stay away.

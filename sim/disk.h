@@ -150,6 +150,8 @@ class Disk {
   void misdirect_write(const DiskSector& from, const DiskSector& to);
   void fail_reads(const DiskSector& sector);           // disk.latent: EIO until it is written again
   std::vector<DiskSector> unreadable_sectors() const;  // of the files that a process sees
+  // disk.scratch, which fires once: these sectors rot, and those cannot be read until they are written again.
+  void scratch(std::span<const DiskSector> rotten, std::span<const DiskSector> unreadable);
   // Unless the sector is written first, its next read brings what it held before, or the bytes of another one. One at a time.
   void stale_once(const DiskSector& sector);
   void misread_once(const DiskSector& sector, const DiskSector& other);
@@ -222,7 +224,7 @@ class Disk {
     Pages durable;
     std::vector<VolatileWrite> writes;         // not yet synced, in order of completion
     Pages before;                              // what durable pages held before they were overwritten
-    std::map<std::uint64_t, bool> unreadable;  // disk.latent: pages, and whether a read has met it
+    std::map<std::uint64_t, bool> unreadable;  // pages, and whether that has fired
     bool size_volatile = false;                // created, and not synced since
     bool removed = false;                      // its name was, at some time
     bool sparse = false;                       // its zeros take no space: a write may find none
@@ -281,6 +283,7 @@ class Disk {
   void misread(const Pending& pending, io::Buffer& buffer);
   Inode durable_inode(const std::string& name) const;
   void change(const DiskSector& sector, Page page);
+  void garble(const DiskSector& sector);
 
   io::DiskStatus create(const Pending& pending, io::DiskResult& result);
   io::DiskStatus open(const io::DiskRequest& request, io::DiskResult& result);

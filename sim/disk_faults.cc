@@ -220,7 +220,7 @@ void Disk::rewrite(const DiskSector& sector, io::Bytes page) {
   change(sector, std::move(page));
 }
 
-void Disk::rot(const DiskSector& sector, FaultKind as) {
+void Disk::garble(const DiskSector& sector) {
   const Page before = durable_page(sector);
   io::Buffer buffer = io::Buffer::allocate(io::kSectorBytes);
   std::memset(buffer.data(), 0, io::kSectorBytes);
@@ -239,7 +239,20 @@ void Disk::rot(const DiskSector& sector, FaultKind as) {
     buffer.data()[first + i] = std::byte{static_cast<unsigned char>(io::keyed_hash(bits, {i}))};
   }
   change(sector, std::move(buffer).freeze());
+}
+
+void Disk::rot(const DiskSector& sector, FaultKind as) {
+  garble(sector);
   fired(as);
+}
+
+void Disk::scratch(std::span<const DiskSector> rotten, std::span<const DiskSector> unreadable) {
+  for (const DiskSector& sector : rotten) garble(sector);
+  for (const DiskSector& sector : unreadable) {
+    REEL_CHECK(settled(sector));
+    inodes_[durable_inode(sector.file)].unreadable.emplace(sector.page, true);
+  }
+  fired(FaultKind::disk_scratch);
 }
 
 void Disk::lose_write(const DiskSector& sector) {

@@ -205,7 +205,7 @@ bool Faults::aims(FaultKind kind) {
          kind == FaultKind::node_pause || kind == FaultKind::clock_step || kind == FaultKind::clock_freeze ||
          kind == FaultKind::disk_stall || kind == FaultKind::disk_sync_error || kind == FaultKind::disk_eio ||
          kind == FaultKind::disk_short || kind == FaultKind::disk_read_outage ||
-         kind == FaultKind::admin_snapshot;
+         kind == FaultKind::disk_scratch || kind == FaultKind::admin_snapshot;
 }
 
 std::vector<io::NodeId> Faults::subjects(const FaultProgram& program) const {

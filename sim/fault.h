@@ -235,6 +235,7 @@ class Faults {
                     const DiskSector& first, std::uint64_t sectors, std::span<const DiskItem> items);
   bool damage(const FaultProgram& program, io::NodeId node, const DiskItem& item, const DiskSector& sector,
               std::span<const DiskItem> items, std::uint64_t draw);
+  void scratch(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void rot_quorum(const FaultProgram& program, std::uint64_t strike);
   void begin_to_forget(const FaultProgram& program, bool on);
   void forget(std::size_t index, std::uint64_t strike);
@@ -247,6 +248,7 @@ class Faults {
   void upgrade_again(std::size_t index);
   bool of_another_version(io::NodeId node) const;
   bool disk_is_spoken_for(io::NodeId node) const;
+  bool disk_has_another_story(io::NodeId node) const;
   std::vector<DiskItem> items_of(io::NodeId node) const;
   void power_off(io::NodeId node);
   DiskCrash disk_crash(io::NodeId node, const FaultProgram& program, std::uint64_t strike);

@@ -1,7 +1,9 @@
 // Strikes of fault programs on disks.
 #include <algorithm>
+#include <map>
 
 #include "io/ports/assert.h"
+#include "io/ports/checksum.h"
 #include "sim/fault.h"
 
 namespace reel::sim {
@@ -9,12 +11,31 @@ namespace {
 
 constexpr std::uint32_t kTries = 4;  // items that a strike looks at before it gives up
 
+// Of each file that has any, in order.
+std::map<std::string, std::vector<DiskSector>> fetchable_sectors(const Disk& disk,
+                                                                 std::span<const DiskItem> items) {
+  std::map<std::string, std::vector<DiskSector>> files;
+  for (const DiskItem& item : items) {
+    for (std::uint64_t i = 0; item.is_fetchable() && i < item.sectors; ++i) {
+      const DiskSector sector{item.file, item.first_sector + i};
+      if (disk.settled(sector)) files[item.file].push_back(sector);
+    }
+  }
+  for (auto& [name, sectors] : files) std::ranges::sort(sectors, {}, &DiskSector::page);
+  return files;
+}
+
 }  // namespace
 
 // Its disk has damage, or is about to show some, or is another node's: further damage could hide the first.
 bool Faults::disk_is_spoken_for(io::NodeId node) const {
+  return ledger_.lost(node) || disk_has_another_story(node);
+}
+
+// The same, but for scratches: one of those hides nothing of another.
+bool Faults::disk_has_another_story(io::NodeId node) const {
   const Disk& disk = world_.disk(node);
-  return ledger_.lost(node) || swapped(node) || of_another_version(node) || disk.misread_is_due() ||
+  return ledger_.beyond_mending(node) || swapped(node) || of_another_version(node) || disk.misread_is_due() ||
          disk.has_lied();
 }
 
@@ -78,6 +99,7 @@ bool Faults::strikes_disk(const FaultProgram& program, std::uint64_t strike, io:
     case FaultKind::disk_misdirect_read:
     case FaultKind::disk_lost_write:
     case FaultKind::disk_stale_read: strike_sector(program, strike, node); return true;
+    case FaultKind::disk_scratch: scratch(program, strike, node); return true;
     case FaultKind::disk_wiped: wipe(program, strike, node); return true;
     case FaultKind::disk_swapped: swap_disks(program, strike, node); return true;
     case FaultKind::node_upgrade: take_upgrade_back(program, strike, node); return true;
@@ -195,6 +217,41 @@ bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem
     default: REEL_CHECK(false && "not a fault of a sector");
   }
   return true;
+}
+
+// Bad sectors come together, in place and in time (Bairavasundaram et al., SIGMETRICS 2007 and FAST 2008). Of all files, or of some,
+// the whole or a stretch rots or cannot be read. Neutral: none; of a file that is struck, all of it rots.
+void Faults::scratch(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
+  enum Question : std::uint64_t { kIsStruck, kIsUnreadable, kIsStretch, kFirst, kLength };
+  constexpr std::array<std::uint32_t, 4> kFilesPermille{1000, 700, 400, 100};
+  if (disk_has_another_story(node)) return;
+  Decisions& decisions = world_.decisions();
+  const std::uint32_t share = kFilesPermille[decisions.below(
+      {Choice::fault_target, place_of(program, 6), 0, strike}, kFilesPermille.size())];
+  std::vector<DiskSector> rotten, unreadable;
+  std::string where;
+  for (const auto& [file, all] : fetchable_sectors(world_.disk(node), items_of(node))) {
+    const std::uint64_t name = io::digest64(std::as_bytes(std::span(file)));
+    const auto key = [&](Question question) {
+      return ChoiceKey{Choice::fault_target, place_of(program, 7), 0,
+                       io::keyed_hash(name, {strike, question}) >> 2};
+    };
+    if (!decisions.permille(key(kIsStruck), share)) continue;
+    std::span<const DiskSector> sectors = all;
+    if (decisions.one_in(key(kIsStretch), 2)) {
+      sectors = sectors.subspan(decisions.below(key(kFirst), sectors.size()));
+      sectors = sectors.first(1 + decisions.below(key(kLength), sectors.size()));
+    }
+    const bool fails = decisions.one_in(key(kIsUnreadable), 2);
+    std::ranges::copy(sectors, std::back_inserter(fails ? unreadable : rotten));
+    where += (where.empty() ? "" : "; ") + describe(sectors.front()) + " to " +
+             std::to_string(sectors.back().page) + (fails ? " unreadable" : " rotten");
+  }
+  if (where.empty()) return;
+  if (!ledger_.grant({node, LossClass::much_content, program.kind}))
+    return world_.counters().downgrade(program.kind);
+  world_.record_fault(program.kind, node, rotten.size() + unreadable.size(), where);
+  world_.disk(node).scratch(rotten, unreadable);
 }
 
 // The same content is damaged wherever a quorum holds it. Nobody promises that it can be read again; only that nobody

@@ -65,8 +65,9 @@ constexpr std::array<std::string_view, kFaultKinds> kNames{
     "admin.truncate",
     "admin.pause",
     "disk.read_outage",
+    "disk.scratch",
 };
-static_assert(static_cast<std::size_t>(FaultKind::disk_read_outage) + 1 == kFaultKinds);
+static_assert(static_cast<std::size_t>(FaultKind::disk_scratch) + 1 == kFaultKinds);
 }  // namespace
 
 std::string_view name_of(FaultKind kind) {
@@ -122,6 +123,7 @@ bool strikes(FaultKind kind) {
     case FaultKind::disk_eio:
     case FaultKind::disk_short:
     case FaultKind::disk_read_outage:
+    case FaultKind::disk_scratch:
     case FaultKind::disk_wiped:
     case FaultKind::disk_swapped:
     case FaultKind::disk_rot_quorum:
@@ -152,7 +154,8 @@ bool is_of_a_crash(FaultKind kind) {
 
 bool stops_nodes(FaultKind kind) {
   return (kind >= FaultKind::disk_rot && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind) ||
-         kind == FaultKind::node_upgrade || kind == FaultKind::disk_read_outage;
+         kind == FaultKind::node_upgrade || kind == FaultKind::disk_read_outage ||
+         kind == FaultKind::disk_scratch;
 }
 
 bool makes_forget(FaultKind kind) {

@@ -76,8 +76,9 @@ enum class FaultKind : std::uint8_t {
   admin_truncate,
   admin_pause,
   disk_read_outage,
+  disk_scratch,
 };
-inline constexpr std::size_t kFaultKinds = 62;
+inline constexpr std::size_t kFaultKinds = 63;
 // Beyond what the ledger ever allows in bounded mode: only `--mode unbounded` has it.
 [[nodiscard]] constexpr bool only_unbounded(FaultKind kind) {
   return kind == FaultKind::disk_rot_quorum || kind == FaultKind::clock_wild;

@@ -137,6 +137,7 @@ constexpr AtSites kAtSites[] = {
     {Sites::marks, FaultKind::admin_pause, 100},
     {Sites::requests, FaultKind::disk_read_outage, 100},
     {Sites::requests, FaultKind::disk_short, 100},
+    {Sites::marks, FaultKind::disk_scratch, 100},
 };
 
 std::uint32_t PlanDraw::programs_of(FaultKind kind) {
@@ -319,6 +320,7 @@ void PlanDraw::fill_strikes(FaultProgram& program, std::uint32_t number) {
     case FaultKind::disk_misdirect_read:
     case FaultKind::disk_lost_write:
     case FaultKind::disk_stale_read:
+    case FaultKind::disk_scratch:
     case FaultKind::disk_rot_quorum: between(6, 2); break;
     case FaultKind::disk_dirent_loss:
       between(16, 3);

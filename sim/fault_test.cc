@@ -126,7 +126,7 @@ class Accomplice final : public Mischief {
 
 bool is_of_disks(FaultKind kind) {
   return (kind >= FaultKind::disk_dirent_loss && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind) ||
-         kind == FaultKind::disk_read_outage;
+         kind == FaultKind::disk_read_outage || kind == FaultKind::disk_scratch;
 }
 
 // Five gossiping nodes and a client under one plan.
@@ -348,6 +348,41 @@ void describe_as_forgetful(Disks& run) {
     }
     return items;
   });
+}
+
+// Every sector of every file, as the one or the other.
+void describe_as(Disks& run, bool fetchable) {
+  run.ledger.describe_disks([&run, fetchable](NodeId node) {
+    std::vector<DiskItem> items;
+    for (const DiskSector& sector : run.world.disk(node).settled_sectors())
+      items.push_back({.file = sector.file,
+                       .first_sector = sector.page,
+                       .exposure = Exposure::forgetful,
+                       .file_is_fetchable = fetchable});
+    return items;
+  });
+}
+
+TEST(Faults, AScratchTakesMuchOfWhatCanBeFetchedAndNothingElse) {
+  // It could be one sector like any other fault, take a quorum, or take what a node could not tell that it has lost.
+  for (const bool fetchable : {false, true}) {
+    FaultProgram program = program_of(FaultKind::disk_scratch, 200, 4000);
+    program.mean = io::milliseconds(50);
+    Disks run(plan_of(program), LedgerMode::bounded);
+    run.ledger.describe(1, 0, kNodes);
+    describe_as(run, fetchable);
+    std::size_t most = 0;
+    while (run.world.time() < program.end) {
+      run.world.run_for(io::milliseconds(1));
+      for (const NodeId node : kNodes)
+        most = std::max(most, run.world.disk(node).unreadable_sectors().size());
+    }
+    EXPECT_EQ(most > 1, fetchable);
+    EXPECT_EQ(std::ranges::count_if(kNodes, [&](NodeId node) { return run.ledger.lost(node); }),
+              fetchable ? 2 : 0);
+    EXPECT_EQ(run.world.counters()[FaultKind::disk_scratch].fired > 2, fetchable);  // again and again
+    EXPECT_TRUE(std::ranges::none_of(kNodes, [&](NodeId node) { return run.ledger.beyond_mending(node); }));
+  }
 }
 
 TEST(Faults, WhatShowsSparesNothing) {

@@ -21,8 +21,9 @@ bool Ledger::grant(const Booking& booking) {
   // The other classes take nothing that was acknowledged, so no number of them can strand a healed core.
   const bool forgets = booking.loss == LossClass::amnesia;
   if (forgets && may_forget_ && !may_forget_(booking.node)) return false;
-  const bool strands = (booking.loss == LossClass::damage || forgets) &&
-                       (!quorums_remain_without(booking.node) || !contents_remain_without(booking.node));
+  const bool strands =
+      (booking.loss == LossClass::damage || booking.loss == LossClass::much_content || forgets) &&
+      (!quorums_remain_without(booking.node) || !contents_remain_without(booking.node));
   if (strands && mode_ == LedgerMode::bounded) return false;
   if (!booked(booking.node, booking.loss)) bookings_.push_back(booking);
   return true;

@@ -5,7 +5,8 @@
 // By class: a node that is down, or that stops because its device failed it, loses nothing and comes back; a crash takes
 // only what no sync had covered. These are booked and always granted. Content that is damaged comes back from another node
 // that has it whole, while the node serves: in bounded mode such a one stays there. Damage to what holds a disk together
-// keeps the node down for good: in bounded mode every half keeps a quorum without it.
+// keeps the node down for good: in bounded mode every half keeps a quorum without it. The same goes for a
+// node that has lost much content at once: it is to mend itself, but nobody counts on it.
 //
 // Amnesia: a node loses what it had acknowledged, cannot tell, and comes back. What becomes of data that was acknowledged by it
 // is a promise only while everybody else remembers all that this node has promised: so it is granted at such moments alone, in
@@ -31,13 +32,14 @@ enum class LedgerMode : std::uint8_t {
 };
 
 enum class LossClass : std::uint8_t {
-  down,        // a node runs nothing: crashed or paused
-  crash_loss,  // what no sync had covered
-  device,      // its device fails it: it stops, and may be started again
-  clock,       // its clock says what is not so
-  damage,      // acknowledged bytes are damaged or gone, and it can tell: it stops, and stays down
-  content,     // acknowledged content is damaged, and it can tell: it fetches it (grant_content)
-  amnesia,     // what it had acknowledged is gone, it cannot tell, and comes back
+  down,          // a node runs nothing: crashed or paused
+  crash_loss,    // what no sync had covered
+  device,        // its device fails it: it stops, and may be started again
+  clock,         // its clock says what is not so
+  damage,        // acknowledged bytes are damaged or gone, and it can tell: it stops, and stays down
+  content,       // acknowledged content is damaged, and it can tell: it fetches it (grant_content)
+  much_content,  // the same of so much that it is not booked piece by piece
+  amnesia,       // what it had acknowledged is gone, it cannot tell, and comes back
 };
 
 // What a node would make of damage to an item of its disk, as it finds it at its next boot or read.
@@ -66,6 +68,11 @@ struct DiskItem {
   // The part of `same` that it holds, where nodes cut that differently: behind `from`, up to `to`. Both 0: all of it.
   std::uint64_t from = 0;
   std::uint64_t to = 0;
+  // No promise hangs on any of its file: the node can do without, and gets it anew.
+  bool file_is_fetchable = false;
+
+  // Whatever else of this sort is damaged with it, the node can tell, goes on, and fetches what is missing.
+  bool is_fetchable() const { return file_is_fetchable || (bulk && exposure == Exposure::detectable); }
 };
 // The items of one node's disk as it is now, in a fixed order. What none of them covers may become unreadable, or rot if it was never written.
 using DiskSurvey = std::function<std::vector<DiskItem>(io::NodeId)>;
@@ -104,9 +111,11 @@ class Ledger {
   void settle(io::NodeId node, LossClass loss);
   bool booked(io::NodeId node, LossClass loss) const;
   // Down for good, or soon may be.
-  bool lost(io::NodeId node) const {
+  bool beyond_mending(io::NodeId node) const {
     return booked(node, LossClass::damage) || booked(node, LossClass::amnesia);
   }
+  // Nobody counts on it.
+  bool lost(io::NodeId node) const { return beyond_mending(node) || booked(node, LossClass::much_content); }
   std::span<const Booking> bookings() const { return bookings_; }
 
   // A random core: a quorum of every half that was described, and by chance more of `nodes`, without those that are

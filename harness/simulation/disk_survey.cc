@@ -185,6 +185,7 @@ void survey_sealed(const sim::Disk& disk, std::vector<DiskItem>& items) {
     if (!first && !last) continue;  // it is being made
     const segments::Seal& seal = first ? *first : *last;
     const Exposure exposure = first && last ? Exposure::masked : Exposure::forgetful;
+    const std::size_t of_others = items.size();
     for (const std::uint64_t at : {std::uint64_t{0}, pages - 1})
       items.push_back({entry.name, at, 1, exposure, 0, false});
     if (seal.summary.kind == segments::FileKind::segment) {
@@ -193,6 +194,7 @@ void survey_sealed(const sim::Disk& disk, std::vector<DiskItem>& items) {
       const std::uint64_t end = (seal.index_at() + seal.index_bytes() + kSectorBytes - 1) / kSectorBytes;
       items.push_back({entry.name, 1, end - 1, Exposure::detectable, 0, false});
     }
+    for (DiskItem& item : std::span(items).subspan(of_others)) item.file_is_fetchable = true;
   }
 }
 

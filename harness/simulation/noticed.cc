@@ -102,6 +102,11 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::disk_misdirect_write, "node.stopped_by.misplaced_bytes", kNamesItsCause},
     {FaultKind::disk_misdirect_write, "node.stopped_by.damage", kNamesItsCause},
 
+    {FaultKind::disk_scratch, "group.body_damaged", kNamesItsCause},
+    {FaultKind::disk_scratch, "group.read_failed", kNamesItsCause},
+    {FaultKind::disk_scratch, "group.mends_a_segment", kNamesItsCause},
+    {FaultKind::disk_scratch, "group.no_snapshot_can_be_read", kNamesItsCause},
+
     // By the scrubber.
     {FaultKind::disk_rot, "node.damaged_journal_file", kNamesItsCause},
     {FaultKind::disk_rot, "node.damaged_table", kNamesItsCause},

@@ -37,6 +37,7 @@ std::vector<FaultKind> needed_by(FaultKind kind) {
     case FaultKind::disk_misdirect_read:
     case FaultKind::disk_lost_write:
     case FaultKind::disk_stale_read:
+    case FaultKind::disk_scratch:
     case FaultKind::disk_rot_quorum: return {FaultKind::node_crash};
     default: return {};
   }

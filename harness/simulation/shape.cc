@@ -511,14 +511,13 @@ Workload draw_workload(Draw& draw, const SimulationOptions& wanted) {
 }
 
 // It waits for rounds of the scrubbers, of which a slow one takes minutes.
-bool draw_rest(Draw& draw, const SimulationOptions& options, const node::NodeOptions& node) {
+bool can_rest(const SimulationOptions& options, const node::NodeOptions& node) {
   const std::uint64_t steps_per_second = node.scrubber.bytes_per_second / node.scrubber.piece_bytes;
   const std::uint64_t bytes_per_step =
       std::uint64_t{node.archive.reads_in_flight_max} * node.group.compactor.writer.block_bytes;
   const bool is_fast =
       steps_per_second >= 8 && bytes_per_step >= 8192 && node.scrubber.pause <= io::seconds(8);
-  return is_fast && options.mode == Mode::bounded &&
-         draw.permille(Place::rests, options.setting == Setting::harsh ? 400 : 100);
+  return is_fast && options.mode == Mode::bounded;
 }
 
 // Timeouts that this network and these disks can keep, or a healthy cluster has no leader for long: being too slow for
@@ -607,7 +606,8 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
     shape.rare_seed = draw.range(Place::buggify, 1, std::uint64_t{1} << 62, 1);
     add_table_pages(Rares::arm(shape.rare_seed), shape.node.journal);
   }
-  shape.rests = draw_rest(draw, options, shape.node);
+  shape.can_rest = can_rest(options, shape.node);
+  shape.rests = shape.can_rest && draw.permille(Place::rests, options.setting == Setting::harsh ? 400 : 100);
   shape.knobs = std::move(draw.knobs);
   return shape;
 }

@@ -149,6 +149,7 @@ struct Shape {
   std::uint32_t backup_runs = 0;             // before each restore
   bool lock_looks = false;                   // they ask what became of a request before they resolve it
   bool rests = false;                        // it has a third phase
+  bool can_rest = false;                     // it has one after a scratch
   bool rpc = false;                          // Wire::rpc
   std::uint32_t stream_damage_permille = 0;  // of segments between replicas under net.corrupt, at least
   io::Duration storm = io::seconds(10);      // how long faults go on

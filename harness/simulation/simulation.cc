@@ -283,7 +283,7 @@ void Simulation::on_step(const node::Node& node, const io::Now&, const node::Eve
   situations_->on_step(node, world().time());
   if (rest_watch_) rest_watch_->on_step(node, effects, world().time());
   if (!node.findings().newest_first().empty()) found_damage(node);
-  if (++steps_ % kStepsPerStatus == 0) judge_status(node);
+  if (++steps_ % kStepsPerStatus == 0 || effects.halt) judge_status(node);
 }
 
 // An operator may ask at any moment. Lacking history counts as damage, and may come later without any fault of a disk; but an alarm
@@ -296,6 +296,8 @@ void Simulation::judge_status(const node::Node& node) {
   };
   if (const auto verdict = wire::check(reply); !verdict)
     return complain(" cannot be sent: " + std::string(verdict.error()));
+  if (!status.groups.empty() && status.groups.back().group.value != status.groups.size())
+    return complain(" leaves out a partition");
   if (!settled_ || status.health.disk != DiskCondition::damaged || core_.size() < voters_.size()) return;
   const auto was_struck = [this](NodeId id) { return explains_damage(world().disk(id)); };
   if (!something_was_destroyed() && std::ranges::none_of(voters_, was_struck))
@@ -338,9 +340,12 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
   // What it held is lost then, also if only a read had gone wrong; so the core that heals is left alone.
   const bool is_advised =
       stop.code == node::StopCode::no_directory || (!faults_->healed() && stop.code != node::StopCode::other);
-  if (is_advised && !belongs_elsewhere(disk) &&
-      world().decisions().below(key(Drawn::new_disk, node, 0), 4) > 0 &&
-      ledger_.grant({node, sim::LossClass::damage, sim::FaultKind::disk_wiped})) {
+  const bool is_heeded = is_advised && !belongs_elsewhere(disk) &&
+                         world().decisions().below(key(Drawn::new_disk, node, 0), 4) > 0;
+  // A scratch has taken every file that says where a log begins. The third phase needs it back, and nobody has counted on it.
+  const bool is_needed =
+      rest_watch_ && is_for_lack_of_a_state(verdict) && ledger_.booked(node, sim::LossClass::much_content);
+  if (is_needed || (is_heeded && ledger_.grant({node, sim::LossClass::damage, sim::FaultKind::disk_wiped}))) {
     without_disk_.insert(node);
     order.disk.power = true;
   }
@@ -395,7 +400,9 @@ RunReport Simulation::run() {
   storm();
   if (!over()) heal_and_settle();
   if (!over()) judge();
-  if (!over() && settled_ && shape_.rests) {
+  // Only there does it show whether a node that nobody counted on has mended itself.
+  const bool was_scratched = world().counters()[sim::FaultKind::disk_scratch].fired > 0;
+  if (!over() && settled_ && (shape_.rests || (shape_.can_rest && was_scratched))) {
     rest();
     if (!over()) judge_replicas();
   }

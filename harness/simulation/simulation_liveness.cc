@@ -293,7 +293,7 @@ bool Simulation::is_left_to_an_operator() {
 bool Simulation::something_was_destroyed() const {
   return std::ranges::any_of(ledger_.bookings(), [](const sim::Booking& booking) {
     return booking.loss == sim::LossClass::damage || booking.loss == sim::LossClass::content ||
-           booking.loss == sim::LossClass::amnesia;
+           booking.loss == sim::LossClass::much_content || booking.loss == sim::LossClass::amnesia;
   });
 }
 

@@ -1,4 +1,4 @@
-// The third phase, of some runs: every node comes back, a lost one with a new disk, and the cluster must come to rest (rest_watch.h). Then all of
+// The third phase, of some runs: every node comes back, one that is beyond mending with a new disk, and the cluster must come to rest (rest_watch.h). Then all of
 // it loses its power, and must do so once more: what has healed has healed on the disks.
 #include <algorithm>
 
@@ -11,6 +11,12 @@ namespace {
 constexpr io::Duration kRestMax = io::seconds(120);
 constexpr io::Duration kRestLook = io::milliseconds(500);
 constexpr io::Duration kPowerReturns = io::milliseconds(10);
+
+// A scrubber takes the time of a piece for each file, however small (node/scrubber.h), and has up to two rounds to end.
+io::Duration time_to_open(std::size_t files, const node::ScrubberOptions& scrubber) {
+  return io::milliseconds(
+      static_cast<std::int64_t>(2 * files * scrubber.piece_bytes * 1000 / scrubber.bytes_per_second));
+}
 
 // What it has found in this life, and the scrubber of the last one should have. That leaves out journal files behind the one in use:
 // they hold nothing.
@@ -25,7 +31,7 @@ const DiskFinding* overlooked_damage(const node::Node& node, std::uint64_t journ
 
 void Simulation::rest() {
   for (const NodeId id : voters_) {
-    if (std::ranges::binary_search(core_, id) || !ledger_.lost(id)) continue;
+    if (std::ranges::binary_search(core_, id) || !ledger_.beyond_mending(id)) continue;
     without_disk_.insert(id);
     world().crash(id, {.disk = {.power = true}});
   }
@@ -53,7 +59,10 @@ void Simulation::rest() {
 // False: the run is over, or waits for an operator.
 bool Simulation::come_to_rest() {
   rest_watch_.emplace(shape_.node, shape_.rare_seed != 0);
-  const io::Instant end = world().time() + kRestMax * options_.scale;
+  std::size_t files = 0;
+  for (const NodeId id : core_) files = std::max(files, world().disk(id).files().size());
+  const io::Instant end =
+      world().time() + kRestMax * options_.scale + time_to_open(files, shape_.node.scrubber);
   while (true) {
     settled_ = false;
     wait(kRestLook);

@@ -77,6 +77,7 @@ constexpr Explanation kExplanations[] = {
     {FaultKind::disk_latent, kNoSnapshot, true},
     {FaultKind::disk_misdirect_write, kNoSnapshot, true},
     {FaultKind::disk_lost_write, kNoSnapshot, true},
+    {FaultKind::disk_scratch, kNoSnapshot, true},
     {FaultKind::disk_lost_write, kDamage, true},
     {FaultKind::disk_lost_write, kMisplaced, true},  // what lay there before was a record, too
     {FaultKind::disk_sync_error, kSync, false},
