@@ -136,6 +136,19 @@ ConsensusOracle::Replica* ConsensusOracle::living(Slot slot, Incarnation life, G
 
 // ---- lives
 
+// A candidacy in a term that nobody else is in ends with the disk: only that life could have counted its own vote, and nobody
+// can tell a later one of it. Others may leave that term only now, with what they had not synced.
+void ConsensusOracle::end_lost_candidacies(Group& group) const {
+  Term highest;
+  for (const Replica& each : group.replicas) highest = std::max(highest, each.hard_state.term);
+  for (Slot voter = 0; is_voter(voter) && voter < group.replicas.size(); ++voter) {
+    if (!group.replicas[voter].hard_state.forgot) continue;
+    for (TermRecord& record : group.terms | std::views::drop(highest.value + 1)) {
+      if (record.leader == 0 && record.votes[voter] == voter + 1) record.votes[voter] = 0;
+    }
+  }
+}
+
 ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const node::NoteBooted& note) {
   ++counters_.boots;
   if (note.group.value > kGroupsMax) {
@@ -161,16 +174,7 @@ ConsensusOracle::Finding ConsensusOracle::on(Slot slot, Incarnation life, const 
   replica.life = life;
   replica.hard_state = note.hard_state;
   replica.role = Role::follower;
-  // A candidacy in a term that nobody else is in ends with the disk: only that life could have counted its own vote, and nobody
-  // can tell a later one of it. Others may leave that term only now, with what they had not synced.
-  Term highest;
-  for (const Replica& each : group.replicas) highest = std::max(highest, each.hard_state.term);
-  for (Slot voter = 0; is_voter(voter) && voter < group.replicas.size(); ++voter) {
-    if (!group.replicas[voter].hard_state.forgot) continue;
-    for (TermRecord& record : group.terms | std::views::drop(highest.value + 1)) {
-      if (record.leader == 0 && record.votes[voter] == voter + 1) record.votes[voter] = 0;
-    }
-  }
+  end_lost_candidacies(group);
   // A snapshot that does not fit the log takes its place (Raft, figure 13), and the crash may have come before the node heard that it
   // had. That it is of what was committed is checked below.
   const bool installed =

@@ -136,6 +136,7 @@ class ConsensusOracle {
   Group& group_of(GroupId group);
   bool is_voter(Slot slot) const { return slot < voters_; }
   std::size_t majority() const { return voters_ / 2 + 1; }
+  void end_lost_candidacies(Group& group) const;
 
   Finding on(Slot slot, Incarnation life, const node::NoteBooted& note);
   Finding on(Slot slot, Incarnation life, const node::NoteHardState& note);

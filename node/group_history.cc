@@ -153,9 +153,9 @@ bool Group::has_reason_to_compact(const Context& context) const {
 // trailing state has come as far, the log cannot begin behind that; and a partition may never get another entry.
 bool Group::is_in_the_way(const segments::FileName& snapshot, const Context& context) const {
   if (std::ranges::count(damaged_snapshots(context), snapshot) > 0) return true;
+  if (snapshot.index < compactor_->next()) return false;
   const auto whole = context.archive.files(id_, segments::FileKind::snapshot);
-  return snapshot.index >= compactor_->next() &&
-         std::ranges::count(whole, snapshot, &segments::Summary::name) > 0;
+  return std::ranges::count(whole, snapshot, &segments::Summary::name) > 0;
 }
 
 bool Group::begin_compaction(Context& context) {
@@ -450,9 +450,7 @@ bool Group::can_begin_segment(const Context& context) const {
 // since a disk that does not let go of it must not keep the state from coming.
 bool Group::waits_for_name(Index first, Context& context) {
   const segments::FileName name{id_, segments::FileKind::segment, first};
-  const auto problem = context.archive.broken(name);
-  const bool may_go = problem == segments::Problem::damaged || problem == segments::Problem::unreadable;
-  if (may_go && std::exchange(made_way_, first) != first) {
+  if (context.archive.broken(name) && std::exchange(made_way_, first) != first) {
     note(NoteMark{"group.broken_segment_makes_way"}, context);
     context.archive.remove(name, context.out.disk);
   }
@@ -485,7 +483,7 @@ void Group::catch_up(Context& context) {
   }
   const bool rescues =
       setbacks_.any() || REEL_BUGGIFY(options_.rare, "group.prefers_its_log", core_.last_index().value);
-  if (rescues && may_rescue() && next_to_rescue() == catch_up_->next_entry() &&
+  if (rescues && next_to_rescue() == catch_up_->next_entry() &&
       waits_for_name(catch_up_->next_entry(), context)) {
     ask_at_ = context.now.monotonic + options_.heartbeat_interval;
     return;

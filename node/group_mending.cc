@@ -110,8 +110,7 @@ void Group::look_for_damage(Context& context) {
 
 // A mark that says why this damaged file goes instead of being mended; nullptr: it stays.
 const char* Group::why_needless(const segments::Damage& damage, const Context& context) const {
-  if (damage.problem == segments::Problem::unsupported || damage.problem == segments::Problem::missing)
-    return nullptr;
+  if (damage.problem == segments::Problem::missing) return nullptr;
   const segments::Position& written = compactor_->written();
   // Nothing here rests on files of what this node has yet to apply or to pack, and their names are needed for that.
   const bool ahead = damage.file.kind == segments::FileKind::segment
@@ -123,7 +122,7 @@ const char* Group::why_needless(const segments::Damage& damage, const Context& c
   const TxnId mark = low_water(context);
   if (mark > TxnId() && written.next_id <= mark) return "group.dropped_damage_goes";
   // A catch-up cuts history where others do, and may have brought all that a broken file held under another name.
-  const Index last = damage.last.value > 0 ? damage.last : written.entry.index;
+  const Index last = damage.last_or(written.entry.index);
   const bool brought =
       context.archive.broken(damage.file) && context.archive.has_whole_segment(id_, damage.first, last);
   return brought ? "group.covered_damage_goes" : nullptr;
@@ -139,13 +138,11 @@ void Group::remove_needless_damage(Context& context) {
   }
 }
 
-// Those that this node may make anew, or do without.
 std::vector<segments::FileName> Group::damaged_snapshots(const Context& context) const {
   std::vector<segments::FileName> damaged;
   if (!context.archive.is_damaged(id_)) return damaged;
   for (const segments::Damage& damage : context.archive.damages(id_)) {
-    const bool known = damage.problem != segments::Problem::unsupported;
-    if (damage.file.kind == segments::FileKind::snapshot && known) damaged.push_back(damage.file);
+    if (damage.file.kind == segments::FileKind::snapshot) damaged.push_back(damage.file);
   }
   return damaged;
 }

@@ -15,11 +15,6 @@ using segments::Position;
 // One larger than the longest entry: whoever stops behind the limit is within the bound.
 constexpr std::uint64_t kSlackBytes = 2 * std::uint64_t{segments::kRawBytesMax};
 
-bool can_be_mended(const segments::Damage& damage) {
-  return damage.file.kind == FileKind::segment && damage.problem != segments::Problem::unsupported &&
-         damage.problem != segments::Problem::foreign;
-}
-
 // The damage that takes this entry away from readers, if there is one.
 const segments::Damage* damage_at(const std::vector<segments::Damage>& damages, Index index) {
   const auto found = std::ranges::find_if(damages, [index](const segments::Damage& damage) {
@@ -47,11 +42,11 @@ struct MendingSearch {
 
 std::optional<Mending> MendingSearch::damage(Index behind) const {
   for (const segments::Damage& each : damages) {
-    if (!can_be_mended(each)) continue;
+    if (each.file.kind != FileKind::segment) continue;
     const auto old = std::ranges::find(files, each.file, &segments::Summary::name);
     if (old == files.end()) {
       // What lies behind `written` is the compactor's, who may be making it just now.
-      const Index last = each.last.value > 0 ? std::min(each.last, written.entry.index) : written.entry.index;
+      const Index last = std::min(each.last_or(written.entry.index), written.entry.index);
       if (auto what = lacking(each.first, last, behind)) return what;
     } else if (each.file.index > behind) {
       if (old + 1 != files.end() && is_superseded(*old, old[1], low_water)) continue;

@@ -51,11 +51,13 @@ enum class Lack : std::uint8_t {
 };
 
 struct Damage {
-  FileName file;  // missing: as a file would be called that begins there
-  Problem problem{};
-  Index
-      first;  // snapshot: both are where it was taken; 0: all content is whole, and a seal or the index is not
+  FileName file;      // missing: as a file would be called that begins there
+  Problem problem{};  // never unsupported or foreign: those stop the start
+  // Of a snapshot both are where it was taken. 0: all content is whole, and a seal or the index is not.
+  Index first;
   Index last;  // 0: nothing follows that would say it
+  // Of a segment, in a history that is known to reach so far.
+  Index last_or(Index end) const { return last.value > 0 ? last : end; }
   bool operator==(const Damage&) const = default;
 };
 
