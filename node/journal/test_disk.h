@@ -65,6 +65,7 @@ class TestDisk {
     queue.requests().clear();
   }
   std::size_t pending() const { return pending_.size(); }
+  std::size_t open_files() const { return handles_.size(); }
   const io::DiskRequest& request(std::size_t i) const { return pending_[i].request; }
 
   // Completes the i-th pending request.

@@ -62,6 +62,8 @@ bool Archive::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
     if (op.purpose == Purpose::block) on_block(file, op, result, out);
     if (op.purpose == Purpose::close) served_.insert(op.key.file.group);  // somebody may want it open again
     if (op.purpose == Purpose::verify) on_verified(file, op, result, out);
+    const bool is_of_the_scrubber = op.purpose == Purpose::verify || op.key.form == Form::verified;
+    if (is_of_the_scrubber) close_idle(options_.files_open_max, out);  // perhaps no other is ever opened
   }
   submit_wanted(out);
   return true;
@@ -460,7 +462,7 @@ std::expected<void, Lack> Archive::make_ready(File& file, node::DiskQueue& out) 
   file.used = ++clock_;
   if (file.open == File::Open::ready) return {};
   if (file.open == File::Open::closed && file.requests == 0) {  // else it is being closed still
-    close_idle(out);
+    close_idle(options_.files_open_max - 1, out);
     open(file, out);
   }
   return std::unexpected(Lack::pending);
@@ -479,16 +481,18 @@ void Archive::open(File& file, node::DiskQueue& out) {
   submit(std::move(request), {Purpose::open, {name, 0, {}}, 0}, out);
 }
 
-// Makes room for one more open file, if one of them is at rest.
-void Archive::close_idle(node::DiskQueue& out) {
-  if (open_.size() < options_.files_open_max) return;
-  File* oldest = nullptr;
-  for (const FileName& name : open_) {
-    File& file = files_.at(name);
-    if (file.wanted == 0 && file.requests == 0 && (oldest == nullptr || file.used < oldest->used))
-      oldest = &file;
+// Until only so many are open, or all of them are read from; those that were used last stay.
+void Archive::close_idle(std::size_t kept, node::DiskQueue& out) {
+  while (open_.size() > kept) {
+    File* oldest = nullptr;
+    for (const FileName& name : open_) {
+      File& file = files_.at(name);
+      if (file.wanted == 0 && file.requests == 0 && (oldest == nullptr || file.used < oldest->used))
+        oldest = &file;
+    }
+    if (oldest == nullptr) return;
+    close(*oldest, out);
   }
-  if (oldest != nullptr) close(*oldest, out);
 }
 
 void Archive::close(File& file, node::DiskQueue& out) {

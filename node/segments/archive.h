@@ -36,7 +36,8 @@ struct ArchiveOptions {
   REEL_KNOB(std::uint64_t, cache_bytes, 32u << 20, 1u << 12, 1u << 20)
   REEL_KNOB(std::uint32_t, read_ahead, 2, 0, 4)            // blocks, for whoever reads on in a file
   REEL_KNOB(std::uint32_t, reads_in_flight_max, 16, 1, 8)  // of blocks; at least 1
-  REEL_KNOB(std::uint32_t, files_open_max, 64, 1, 8)       // more only while all of them are read from
+  // At least 1. More only if all of them were read from at once, and until one is opened or verified.
+  REEL_KNOB(std::uint32_t, files_open_max, 64, 1, 8)
 };
 
 using CommitTime = io::Strong<struct CommitTimeTag>;  // nanoseconds, as in log::EntryHeader
@@ -231,7 +232,7 @@ class Archive {
   bool broken_within(GroupId group, Index after, Index last) const;
   std::expected<void, Lack> make_ready(File& file, node::DiskQueue& out);
   void open(File& file, node::DiskQueue& out);
-  void close_idle(node::DiskQueue& out);
+  void close_idle(std::size_t kept, node::DiskQueue& out);
   void close(File& file, node::DiskQueue& out);
   void read_index(File& file, node::DiskQueue& out);
   void on_open(File& file, const io::DiskResult& result, node::DiskQueue& out);

@@ -57,6 +57,24 @@ TEST(Archive, GivesBackWhatWasWritten) {
   }
 }
 
+// Many readers at once, each in a file of its own. Would their descriptors and indexes stay for as long as the node lives?
+TEST(Archive, FilesAboveTheLimitAreClosedAgain) {
+  constexpr std::size_t kFiles = 10;
+  const History history = test_history(1, kFiles, 300);
+  for (const bool verifies : {false, true}) {
+    Shelf shelf({}, {.files_open_max = 2});
+    for (std::size_t i = 0; i < kFiles; ++i) shelf.write(history, i, i + 1, small_blocks());
+    for (Index index(1); index < Index(kFiles); ++index)
+      (void)shelf.archive.read(history.group, index, shelf.queue);
+    shelf.settle();
+    ASSERT_EQ(shelf.disk.open_files(), kFiles - 1);
+    ASSERT_TRUE(verifies ? shelf.archive.verify({history.group, FileKind::segment, Index(1)}, 0, shelf.queue)
+                         : shelf.read(history.group, Index(kFiles)).has_value());
+    shelf.settle();
+    EXPECT_EQ(shelf.disk.open_files(), 2u);
+  }
+}
+
 // Could a reader that begins at a transaction or at a time miss the first one, or be sent too far?
 TEST(Archive, FindsTransactionsAndTimes) {
   const History history = test_history(1, 100, 300);
