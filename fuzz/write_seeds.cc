@@ -253,6 +253,7 @@ void write_pages(Corpus corpus) {
     page.kind = kind;
     page.stamp = {io::ClusterId(7), NodeId(1), Incarnation(2)};
     page.generation = 1;
+    page.pages = 1;
     page.offset = journal::page_at(1, 0, page.generation, 0);
     page.content.resize(40, std::byte{3});
     std::array<std::byte, journal::kSectorBytes> sector{};

@@ -262,6 +262,7 @@ void Group::choose_front(bool newest, Context& context) {
 std::uint64_t Group::save_front(const segments::Summary& snapshot, Context& context) {
   journal::GroupManifest next = context.manifest.groups().at(id_);
   next.first = snapshot.end.entry.index + 1;
+  next.base_term = snapshot.end.entry.term;
   next.raise_commit(snapshot.end.entry);
   next.configuration = decode_configuration_at(snapshot.configuration)->configuration;
   const std::uint64_t number = context.manifest.update(next);

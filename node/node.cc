@@ -185,8 +185,9 @@ void Node::continue_boot(const io::Now& now, Effects& out) {
   balance_.emplace(stamp_.node, options_.balance_interval);
 }
 
-// The log begins behind the snapshot that the manifest speaks of, or, if that is gone, behind the newest one that is of this log,
-// or where the history in segments ends that the first one was taken at.
+// The log begins behind the snapshot that the manifest speaks of, or, if that is gone, behind the newest one that is of this log.
+// Without either the state comes from another node, and the manifest knows the entry before the log; one of an earlier version
+// does not, but a segment may.
 // States that are newer than the log are of no use: whoever installed them was cut short, and begins again.
 void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log, Effects& out) {
   raft::Recovered state;
@@ -207,8 +208,10 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
     if (front != snapshots.end()) {
       state.base = front->end.entry;
       state.configuration = decode_configuration_at(front->configuration).value();
+    } else if (group.base_term != Term()) {
+      state.base = {group.base_term, group.first - std::uint64_t{1}};
     } else if (const auto before = archive_->entry_before(group.group, group.first)) {
-      state.base = *before;  // the state itself comes from another node
+      state.base = *before;
     } else {
       const bool may_pass = archive_->is_unreadable(group.group, segments::FileKind::snapshot);
       return halt({StopCode::damaged, "no snapshot that partition " + std::to_string(group.group.value - 1) +
@@ -400,6 +403,8 @@ void Node::note_recovery(const journal::Recovered& recovered, Effects& out) cons
   if (recovered.misreads > 0) mark("journal.misread");
   if (recovered.unreadable > 0) mark("journal.unreadable");
   if (recovered.half_made_files > 0) mark("journal.half_made_file");
+  const journal::Geometry wanted{options_.journal.file_bytes, options_.journal.identity_sectors};
+  if (recovered.files[recovered.current].geometry != wanted) mark("journal.file_of_other_settings");
   if (recovered.last_life.value > 0 && recovered.current + 1 == recovered.files.size())
     mark("journal.no_file_ready");
   // The life before this one raised the incarnation and died before it had opened the journal.

@@ -115,6 +115,7 @@ struct DiskReport {
 class Node {
  public:
   explicit Node(const NodeOptions& options);
+  const NodeOptions& options() const { return options_; }
   void step(const io::Now& now, const Event& event, Effects& out);
 
   bool ready() const;                           // recovered and serving

@@ -60,6 +60,26 @@ TEST(SavingNow, AtAnyMomentAndWhateverCrashFollows) {
   EXPECT_GT(asked, 3u);
 }
 
+// Every sealed file is gone. Would a node give up its votes and its log, though the others have all that it lacks? With the manifest
+// of an earlier version it must; and the boot ends there, or the next partition would take the place of this one.
+TEST(SavedStates, TheManifestAloneSaysWhereALogBegins) {
+  const raft::Configuration three{
+      {journal::kTestNode, journal::kTestNode + 1, journal::kTestNode + 2}, {}, {}};
+  for (const Term said : {Term(3), Term()}) {
+    Alone alone(journal::formatted(small().journal, {{GroupId(1), Index(8), Index(7), three, 0, said},
+                                                     {GroupId(2), Index(1), Index(), three}}),
+                1);
+    (void)alone.until([&] { return alone.marks.contains("group.no_snapshot_can_be_read"); });
+    if (said == Term()) {
+      EXPECT_TRUE(alone.halted.starts_with("no snapshot that partition 0 could begin with")) << alone.halted;
+      EXPECT_TRUE(alone.node().status().groups.empty());
+      continue;
+    }
+    ASSERT_EQ(alone.halted, "");
+    EXPECT_EQ(alone.node().group(GroupId(1))->core().base(), (EntryId{said, Index(7)}));
+  }
+}
+
 // The state that the log was to begin behind is gone. Would all that only it could have used be kept, damaged or not, for as long as
 // nobody appends?
 TEST(SavedStates, TheLogBeginsBehindTheOneThatIsLeft) {

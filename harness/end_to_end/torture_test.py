@@ -487,15 +487,16 @@ VERDICTS = {
                   r"|holds no node's data|newer than the superblock"
                   # An older generation may count on files that were given back since.
                   r"|journal file \S+ is missing|acknowledged records \d+ to \d+ of the journal",
-    "hardstate": r"hardstate: .*(no readable copy|no such file|a size that no table has)",
-    "manifest": r"manifest: .*(no readable copy|no such file|a size that no table has)"
-                r"|committed entries from index \d+ on are missing|no snapshot that partition \d+ could begin with",
+    "hardstate": r"hardstate: .*(no readable copy|no such file|a size that no table has|it has room for)",
+    "manifest": r"manifest: .*(no readable copy|no such file|a size that no table has|it has room for)"
+                r"|committed entries from index \d+ on are missing",
     "journal-": r"acknowledged records \d+ to \d+ of the journal are damaged or missing"
                 r"|committed entries from index \d+ on are missing from the journal"
                 r"|journal file \S+ is missing"
-                r"|%s at byte \d+: (both headers of this journal file are damaged|an identity sector )",
+                r"|%s at byte \d+: (both headers of this journal file are damaged|an identity sector "
+                r"|the rest of this journal file is missing)",
     "segment-": r"belongs to another",
-    "snapshot-": r"no snapshot (of partition \d+ can be read|that partition \d+ could begin with is whole)",
+    "snapshot-": r"no snapshot of partition \d+ can be read",
 }
 
 

@@ -58,15 +58,16 @@ RecordHeader sample_record() {
 raft::Configuration voters() { return {{NodeId(1), NodeId(2), NodeId(3)}, {}, {NodeId(9)}}; }
 
 Page page_with(PageKind kind, std::vector<std::byte> content) {
-  return {kind, kStamp, 1, page_at(2, 1, 6, 1), 6, std::move(content)};
+  return {kind, kStamp, 1, page_at(2, 1, 6, 1), 6, std::move(content), 2};
 }
 
 std::vector<std::byte> manifest_content() {
   std::vector<std::byte> content(kManifestHeadBytes);
   content[0] = std::byte{2};
   for (const std::uint32_t group : {1u, 2u}) {
-    const Bytes entry = encode_manifest_entry(
-        {group + 20, {GroupId(group), Index(1), Index(55 + group), voters(), tag_of(Term(9))}});
+    const Bytes entry = encode_manifest_entry({group + 20,
+                                               {GroupId(group), Index(group), Index(55 + group), voters(),
+                                                tag_of(Term(9)), Term(8 * (group - 1))}});
     content.insert(content.end(), entry.data(), entry.data() + entry.size());
   }
   return content;
@@ -121,8 +122,13 @@ TEST(FormatGolden, OldBytesStillDecode) {
   ASSERT_TRUE(groups.has_value());
   ASSERT_EQ(groups->size(), 2u);
   EXPECT_EQ(groups->back(), (StoredManifest{22, {GroupId(2), Index(1), Index(57), voters()}}));
-  const auto states = decode_page(undump(golden("hardstate_page"), kSectorBytes));
+  const auto tagged = decode_page(undump(golden("manifest_page_version_2"), kSectorBytes));
+  ASSERT_TRUE(tagged.has_value());
+  EXPECT_EQ(decode_manifests(tagged->content).value().back(),
+            (StoredManifest{22, {GroupId(2), Index(1), Index(57), voters(), tag_of(Term(9))}}));
+  const auto states = decode_page(undump(golden("hardstate_page_version_1"), kSectorBytes));
   ASSERT_TRUE(states.has_value());
+  EXPECT_EQ(states->pages, 0u);
   EXPECT_EQ(decode_hard_states(states->content)->at(GroupId(1)), (HardState{Term(9), NodeId(2)}));
 }
 

@@ -9,7 +9,11 @@ namespace reel::journal {
 namespace {
 
 constexpr std::size_t kEntryHeadBytes = 32;
-static_assert(kManifestHeadBytes + kEntryHeadBytes + raft::kConfigurationBytesMax <= kPageContentMax);
+// An entry without a base term keeps the size that earlier versions gave it, whose pages may be full.
+constexpr std::size_t kBaseTermBytes = 8;
+constexpr std::uint16_t kHasBaseTerm = 0x8000;  // beside the bytes of the configuration
+static_assert(kManifestHeadBytes + kEntryHeadBytes + kBaseTermBytes + raft::kConfigurationBytesMax <=
+              kPageContentMax);
 static_assert(raft::kConfigurationBytesMax <= kInlineBytesMax);
 
 std::vector<std::byte> join(const std::vector<Bytes>& entries) {
@@ -23,13 +27,16 @@ std::vector<std::byte> join(const std::vector<Bytes>& entries) {
 
 Bytes encode_manifest_entry(const StoredManifest& stored) {
   const Bytes configuration = raft::encode_configuration(stored.group.configuration);
-  std::vector<std::byte> out(kEntryHeadBytes);
+  const bool has_base_term = stored.group.base_term != Term();
+  std::vector<std::byte> out(kEntryHeadBytes + (has_base_term ? kBaseTermBytes : 0));
   io::store(out.data(), stored.group.group.value);
-  io::store(out.data() + 4, static_cast<std::uint16_t>(configuration.size()));
+  io::store(out.data() + 4,
+            static_cast<std::uint16_t>(configuration.size() | (has_base_term ? kHasBaseTerm : 0u)));
   io::store(out.data() + 6, stored.group.commit_tag);
   io::store(out.data() + 8, stored.group.first.value);
   io::store(out.data() + 16, stored.group.commit.value);
   io::store(out.data() + 24, stored.revision);
+  if (has_base_term) io::store(out.data() + kEntryHeadBytes, stored.group.base_term.value);
   out.insert(out.end(), configuration.data(), configuration.data() + configuration.size());
   return Bytes::copy_of(out);
 }
@@ -43,30 +50,37 @@ std::optional<std::vector<StoredManifest>> decode_manifests(std::span<const std:
   GroupId before(0);
   for (std::uint32_t i = 0; i < count; ++i) {
     if (content.size() < kEntryHeadBytes) return std::nullopt;
-    const std::size_t configuration_bytes = io::load<std::uint16_t>(content.data() + 4);
-    if (configuration_bytes > content.size() - kEntryHeadBytes) return std::nullopt;
-    const auto configuration =
-        raft::decode_configuration(content.subspan(kEntryHeadBytes, configuration_bytes));
+    const auto length = io::load<std::uint16_t>(content.data() + 4);
+    const bool has_base_term = (length & kHasBaseTerm) != 0;
+    const std::size_t head_bytes = kEntryHeadBytes + (has_base_term ? kBaseTermBytes : 0);
+    const std::size_t configuration_bytes = length % kHasBaseTerm;
+    if (head_bytes + configuration_bytes > content.size()) return std::nullopt;
+    const auto configuration = raft::decode_configuration(content.subspan(head_bytes, configuration_bytes));
     StoredManifest stored;
     stored.group.group = GroupId(io::load<std::uint32_t>(content.data()));
     stored.group.first = Index(io::load<std::uint64_t>(content.data() + 8));
     stored.group.commit = Index(io::load<std::uint64_t>(content.data() + 16));
     stored.group.commit_tag = io::load<std::uint16_t>(content.data() + 6);
     stored.revision = io::load<std::uint64_t>(content.data() + 24);
+    if (has_base_term)
+      stored.group.base_term = Term(io::load<std::uint64_t>(content.data() + kEntryHeadBytes));
+    if (has_base_term && (stored.group.base_term == Term() || stored.group.first <= Index(1)))
+      return std::nullopt;
     const bool sound = configuration && stored.group.group > before && stored.group.first.value > 0 &&
                        stored.revision > 0 && stored.revision < UINT64_MAX;
     if (!sound) return std::nullopt;
     before = stored.group.group;
     stored.group.configuration = *configuration;
     entries.push_back(std::move(stored));
-    content = content.subspan(kEntryHeadBytes + configuration_bytes);
+    content = content.subspan(head_bytes + configuration_bytes);
   }
   if (!content.empty()) return std::nullopt;
   return entries;
 }
 
 std::uint32_t groups_max(const Options& options, const raft::Configuration& configuration) {
-  const std::size_t entry = encode_manifest_entry({1, {GroupId(1), Index(1), Index(), configuration}}).size();
+  const std::size_t entry =
+      encode_manifest_entry({1, {GroupId(1), Index(1), Index(), configuration}}).size() + kBaseTermBytes;
   const std::size_t in_manifest = (kPageContentMax - kManifestHeadBytes) / entry * options.manifest_pages;
   const std::size_t in_hard_states = kHardStatesPerPage * options.hard_state_pages - kPeersMax;
   return static_cast<std::uint32_t>(std::min<std::size_t>({kGroupsMax, in_manifest, in_hard_states}));

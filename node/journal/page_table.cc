@@ -15,8 +15,11 @@ using Code = RecoveryError::Code;
 constexpr std::uint64_t kPageMagic = magic("REELPAGE");
 constexpr std::uint64_t kPagesMax = 4096;
 
-// Version 1 has zeros where this has the tag of a term, and is read alike.
-constexpr std::uint32_t kManifestVersion = 2;
+// Earlier ones have zeros in place of what came later, and are read alike.
+constexpr std::uint32_t kPageVersion = 3;
+
+// The last one whose pages did not say how many there are.
+std::uint32_t version_without_count(PageKind kind) { return kind == PageKind::manifest ? 2 : 1; }
 
 std::pair<std::uint64_t, Incarnation> rank_of(const Page& page) {
   return {page.generation, page.stamp.incarnation};
@@ -44,7 +47,7 @@ void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out) {
   REEL_ASSERT(page.generation > 0 && page.content.size() <= kPageContentMax);
   Writer to(out);
   to.u64(kPageMagic);
-  to.u32(page.kind == PageKind::manifest ? kManifestVersion : kFormatVersion);
+  to.u32(page.pages > 0 ? kPageVersion : version_without_count(page.kind));
   to.u32(static_cast<std::uint32_t>(page.kind));
   to.u64(page.stamp.cluster.value);
   to.u64(page.stamp.node.value);
@@ -53,7 +56,7 @@ void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out) {
   to.u64(page.offset);
   to.u64(page.generation);
   to.u32(static_cast<std::uint32_t>(page.content.size()));
-  to.u32(0);
+  to.u32(page.pages);
   REEL_ASSERT(to.at() == kPageHeadBytes);
   to.bytes(page.content);
   to.zeros();
@@ -61,16 +64,15 @@ void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out) {
 }
 
 std::expected<Page, DecodeError> decode_page(std::span<const std::byte> sector) {
-  auto whole = check_sealed(sector, kSectorBytes, kPageMagic, kFormatVersion);
-  if (!whole && whole.error() == DecodeError::unsupported &&
-      io::load<std::uint32_t>(sector.data() + 12) == static_cast<std::uint32_t>(PageKind::manifest)) {
-    whole = check_sealed(sector, kSectorBytes, kPageMagic, kManifestVersion);
-  }
-  if (!whole) return std::unexpected(whole.error());
+  const auto whole = check_sealed(sector, kSectorBytes, kPageMagic, kPageVersion);
+  if (!whole && whole.error() != DecodeError::unsupported) return std::unexpected(whole.error());
   Reader from(sector.first(kSectorBytes - kChecksumBytes));
-  from.skip(12);
+  from.skip(8);
   Page page;
+  const std::uint32_t version = from.u32();
   const std::uint32_t kind = from.u32();
+  if (!whole && (version == 0 || version > version_without_count(static_cast<PageKind>(kind))))
+    return std::unexpected(DecodeError::unsupported);
   from.require(kind >= static_cast<std::uint32_t>(PageKind::superblock) &&
                kind <= static_cast<std::uint32_t>(PageKind::manifest));
   page.kind = static_cast<PageKind>(kind);
@@ -81,7 +83,8 @@ std::expected<Page, DecodeError> decode_page(std::span<const std::byte> sector) 
   page.offset = from.u64();
   page.generation = from.u64();
   const std::uint32_t content_bytes = from.u32();
-  from.require(from.u32() == 0);
+  page.pages = from.u32();
+  from.require(version == kPageVersion ? page.page < page.pages && page.pages <= kPagesMax : page.pages == 0);
   from.require(page.page < kPagesMax && page.offset % kSectorBytes == 0);
   from.require(page.generation > 0 && page.generation < UINT64_MAX && content_bytes <= kPageContentMax);
   if (from.ok()) {
@@ -113,7 +116,13 @@ std::vector<io::DiskRequest> first_generation(PageKind kind, const Stamp& stamp,
   for (const std::uint64_t copy : {0u, 1u}) {
     io::Buffer buffer = io::Buffer::allocate(contents.size() * kSectorBytes);
     for (std::size_t i = 0; i < contents.size(); ++i) {
-      const Page page{kind, stamp, i, page_at(contents.size(), i, 1, copy), 1, contents[i]};
+      const Page page{kind,
+                      stamp,
+                      i,
+                      page_at(contents.size(), i, 1, copy),
+                      1,
+                      contents[i],
+                      static_cast<std::uint32_t>(contents.size())};
       encode_page(page, buffer.span().subspan(i * kSectorBytes).first<kSectorBytes>());
     }
     io::DiskRequest write;
@@ -226,6 +235,12 @@ void PageTable::on_sector(std::uint64_t offset, std::span<const std::byte> secto
   if (stamp_.incarnation.value != 0 && page->stamp.incarnation > stamp_.incarnation) {
     return fail_recovery(Code::inconsistent, "a page is newer than the superblock");
   }
+  // The beginning of a table looks like a smaller one, as it was at some time.
+  if (page->kind == kind_ && page->pages > 0 && page->pages != pages_.size()) {
+    return fail_recovery(Code::unreadable, "the file is damaged: it has room for " +
+                                               std::to_string(pages_.size()) + " of its " +
+                                               std::to_string(page->pages) + " pages");
+  }
   if (!belongs_at(*page, kind_, pages_.size(), offset)) return;
   std::optional<Page>& known = copies_[offset / kSectorBytes].page;
   if (!known || rank_of(*page) > rank_of(*known)) known = std::move(*page);
@@ -316,7 +331,7 @@ void PageTable::start_round(node::DiskQueue& out) {
   for (const std::size_t i : changed_) {
     Slot& slot = pages_[i];
     ++slot.generation;
-    Page page{kind_, stamp_, i, 0, slot.generation, slot.content};
+    Page page{kind_, stamp_, i, 0, slot.generation, slot.content, static_cast<std::uint32_t>(pages_.size())};
     for (const std::uint64_t copy : {0u, 1u}) write_copy(page, copy, out);
   }
   changed_ = std::exchange(next_changed_, {});

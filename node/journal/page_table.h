@@ -52,6 +52,7 @@ struct Page {
   std::uint64_t offset = 0;        // of this copy, bytes
   std::uint64_t generation = 0;    // at least 1
   std::vector<std::byte> content;  // at most kPageContentMax
+  std::uint32_t pages = 0;         // of its table; 0: an earlier version wrote it, which did not say
   bool operator==(const Page&) const = default;
 };
 void encode_page(const Page& page, std::span<std::byte, kSectorBytes> out);

@@ -71,6 +71,7 @@ class Recovery::Impl {
     bool usable = false;         // a header was read
     bool by_copy = false;        // and it was not the first
     bool header_unread = false;  // the device did not give the first
+    bool is_cut = false;         // the first is whole, and says that the file is larger
     bool holds_batches = false;  // although no header was read
     JournalFile journal;
     std::vector<Looks> looks;  // by slot
@@ -392,9 +393,9 @@ void Recovery::Impl::on_header(const Op& op, const io::DiskResult& result, node:
     return fail_at(Code::unsupported, "this file was written by a newer version", op.file, op.offset);
   }
   const bool first = op.offset == 0;
-  submit(Op{io::DiskVerb::read, op.file, first && copy_at % kSectorBytes == 0 ? copy_at : kSectorBytes,
-            kSectorBytes, 0, 0},
-         out);
+  if (first) file.is_cut = is_own && header->geometry.file_bytes > file.size;
+  const bool may_have_copy = first && !file.is_cut && copy_at % kSectorBytes == 0;
+  submit(Op{io::DiskVerb::read, op.file, may_have_copy ? copy_at : kSectorBytes, kSectorBytes, 0, 0}, out);
 }
 
 // Only the newest file can be half made: the next one is begun when it is done (journal.cc).
@@ -403,6 +404,8 @@ void Recovery::Impl::check_headerless_file() {
     if (files_[i].usable) continue;
     if (i > 0 && i + 1 == files_.size() && !files_[i].holds_batches) {
       half_made_ = i;
+    } else if (files_[i].is_cut) {
+      fail_at(Code::rot, "the rest of this journal file is missing", i, files_[i].size);
     } else {
       fail_at(Code::rot, "both headers of this journal file are damaged", i, 0);
     }

@@ -485,6 +485,20 @@ TestDisk with_unreadable(const TestDisk::Image& image, const std::string& name, 
   return disk;
 }
 
+// Could a file that was cut short be blamed on the device, and the node be started again for ever, since its last sector is unreadable?
+TEST(Recovery, AFileThatWasCutIsCalledSo) {
+  constexpr std::uint64_t kLeft = 20;
+  TestDisk::Image image = four_batches().disk.image();
+  cut(image, kFirst, kLeft);
+  TestDisk disk = with_unreadable(image, kFirst, kLeft - 1);
+  node::DiskQueue queue;
+  const auto recovered = recover(disk, queue, small_options(), 2);
+  ASSERT_FALSE(recovered.has_value());
+  EXPECT_EQ(recovered.error().code, Code::rot);
+  EXPECT_TRUE(recovered.error().text.contains("at byte 81920: the rest of this journal file is missing"))
+      << recovered.error().text;
+}
+
 // Could an unreadable sector stop a node though nothing hangs on it, or its peers have it; or take more along than its own entry; or
 // pass for a torn one? Each sector of the journal in turn.
 TEST(Recovery, AnUnreadableSectorCostsWhatHangsOnItAndNoMore) {

@@ -104,6 +104,8 @@ struct GroupManifest {
   raft::Configuration configuration;
   // tag_of() the term at `commit`. A disk that loses what it has confirmed may bring back an entry that had been cut from there.
   std::uint16_t commit_tag = 0;
+  // Of the entry before `first`: a node can begin its log without any sealed file. 0: there is none, or an earlier version did not say.
+  Term base_term{};
 
   GroupMarks marks() const { return {first, commit, commit_tag}; }
   void raise_commit(EntryId entry) {

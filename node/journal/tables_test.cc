@@ -501,6 +501,28 @@ TEST(HardStateTable, AFailureLatches) {
   }
 }
 
+// Could a file that was cut short pass for a smaller table, which has an older vote? After any number of saves, at any sector.
+TEST(HardStateTable, ATableThatWasCutIsRefused) {
+  TestDisk disk(formatted(small_options()));
+  node::DiskQueue queue;
+  const auto table = open_states(disk, queue, 1);
+  for (std::uint64_t term = 1; term <= 3; ++term) {
+    table->save(GroupId(1), {Term(term), NodeId(2)});
+    table->pump(queue);
+    run_to_end(*table, disk, queue);
+    for (std::uint64_t sectors = 0; sectors < small_options().hard_state_pages * kPageSectors; ++sectors) {
+      TestDisk::Image image = disk.image();
+      cut(image, "hardstate", sectors);
+      TestDisk after(image);
+      node::DiskQueue fresh;
+      const auto error = open_states(after, fresh, 2)->error();
+      ASSERT_TRUE(error.has_value()) << sectors << " sectors in term " << term;
+      EXPECT_EQ(error->code, Code::unreadable);
+      EXPECT_TRUE(says_what_its_code_says(*error)) << error->text;
+    }
+  }
+}
+
 // Could a node start although nobody can tell it any more what it promised?
 TEST(HardStateTable, NoReadableCopyRefuses) {
   TestDisk::Image image = formatted(small_options());
@@ -582,6 +604,27 @@ TEST(Manifest, EveryCrashKeepsEveryGroup) {
       }
       EXPECT_EQ(again->groups().at(GroupId(8)), group(8, 0));
     });
+  }
+}
+
+// Entries grow when their logs begin later. Could a page that is full of short ones lose one of them then, or its term?
+TEST(Manifest, AFullPageMakesRoomForBaseTerms) {
+  constexpr std::uint32_t kGroups = 60;
+  TestDisk disk(formatted(small_options()));
+  node::DiskQueue queue;
+  std::map<GroupId, GroupManifest> wanted;
+  for (const std::uint64_t life : {1u, 2u, 3u}) {
+    const auto manifest = open_manifest(disk, queue, life);
+    EXPECT_TRUE(life == 1 || manifest->groups() == wanted);
+    for (std::uint32_t id = 1; id <= kGroups; ++id) {
+      GroupManifest& next = wanted[GroupId(id)] = group(id, 9);
+      next.first = Index(life);
+      next.base_term = Term(life == 1 ? 0 : life << 40);
+      manifest->update(next);
+    }
+    manifest->pump(queue);
+    run_to_end(*manifest, disk, queue);
+    ASSERT_FALSE(manifest->failed());
   }
 }
 

@@ -43,6 +43,13 @@ inline TestDisk::Image formatted(const Options& options, std::vector<GroupManife
   return disk.image();
 }
 
+// Only so many sectors are left of this file.
+inline void cut(TestDisk::Image& image, const std::string& name, std::uint64_t sectors) {
+  TestDisk::File& file = image.at(name);
+  file.size = sectors * kSectorBytes;
+  file.sectors.erase(file.sectors.lower_bound(sectors), file.sectors.end());
+}
+
 // Where the journal of a disk begins, durably. Before the first file was given back there is nothing to read.
 inline Front front_of(TestDisk& disk, node::DiskQueue& queue) {
   PageTable table(node::DiskOwner::superblock, PageKind::superblock,
