@@ -11,5 +11,5 @@ set_source_files_properties(fiber.cc leak_guard.cc PROPERTIES SKIP_UNITY_BUILD_I
 add_executable(sim_world_benchmark world_benchmark.cc)
 target_link_libraries(sim_world_benchmark PRIVATE reel_sim)
 
-reel_test(sim_test decisions_test.cc disk_test.cc event_test.cc fault_sites_test.cc fault_test.cc fiber_test.cc network_test.cc trace_test.cc world_test.cc
+reel_test(sim_test decisions_test.cc disk_test.cc event_test.cc fault_disk_test.cc fault_sites_test.cc fault_test.cc fiber_test.cc network_test.cc trace_test.cc world_test.cc
           LIBS reel_sim)

@@ -625,6 +625,18 @@ Page Disk::damaged(const Page& before, const Page& after, std::uint64_t key) {
 
 // ---- inspection -------------------------------------------------------------------------------------------
 
+std::string Disk::file_name_of(Inode inode) const {
+  const auto named = std::ranges::find(visible_names_, inode, [](const auto& each) { return each.second; });
+  return named == visible_names_.end() ? "" : named->first;
+}
+
+std::vector<std::string> Disk::open_files() const {
+  std::vector<std::string> names;
+  names.reserve(handles_.size());
+  for (const auto& [id, inode] : handles_) names.push_back(file_name_of(inode));
+  return names;
+}
+
 void Disk::install(const std::string& name, std::span<const std::byte> content, std::uint64_t size) {
   REEL_CHECK(io::disk_name_allowed(name) && handles_.empty() && in_flight_ == 0);
   const std::uint64_t bytes = std::max<std::uint64_t>(size, content.size());

@@ -167,7 +167,13 @@ class Disk {
   bool has_image() const { return image_.has_value(); }
   // As another program than the machine's has left it. Requires settled().
   void rewrite(const DiskSector& sector, io::Bytes page);
-  // Of the whole disk; the machine is down, and the power is gone.
+  // disk.lost_file; the machine is down, and the power is gone. Without `remains` the name goes, too.
+  struct Remains {
+    std::uint64_t size = 0;     // in sectors; at most what it was
+    std::uint64_t content = 0;  // of those, so many stay what they are; the others are zeros
+  };
+  void lose_file(const std::string& name, std::optional<Remains> remains);
+  // Of the whole disk; likewise.
   void restore_image();
   void wipe();
   // Another one takes its place: empty, honest, and nothing ever happened to it. Likewise.
@@ -186,6 +192,8 @@ class Disk {
   // size is rounded up to whole sectors. The machine is down.
   void install(const std::string& name, std::span<const std::byte> content, std::uint64_t size = 0);
   [[nodiscard]] std::vector<io::FileEntry> files() const;  // as a process sees them
+  // The name of each handle's file; empty if it has none any more.
+  [[nodiscard]] std::vector<std::string> open_files() const;
   // What reads see, or what the loss of everything volatile would leave; nullopt if there is no such file.
   [[nodiscard]] std::optional<std::vector<std::byte>> visible(const std::string& name) const;
   [[nodiscard]] std::optional<std::vector<std::byte>> durable(const std::string& name) const;
@@ -262,6 +270,7 @@ class Disk {
   void check_contract(const io::DiskRequest& request, Inode inode) const;
   Inode inode_of(io::FileId file) const;
   std::string describe(const io::DiskRequest& request, Inode inode) const;
+  std::string file_name_of(Inode inode) const;
   Inode new_inode(std::uint64_t pages);
   std::uint64_t used_bytes() const;
   void collect();

@@ -297,6 +297,26 @@ void Disk::misread_once(const DiskSector& sector, const DiskSector& other) {
   misread_ = {FaultKind::disk_misdirect_read, durable_inode(sector.file), sector.page, durable_page(other)};
 }
 
+void Disk::lose_file(const std::string& name, std::optional<Remains> remains) {
+  const Inode old = durable_inode(name);
+  REEL_CHECK(old != kNoInode && handles_.empty() && in_flight_ == 0 && names_.empty());
+  visible_names_.erase(name);
+  durable_names_.erase(name);
+  if (remains) {
+    REEL_CHECK(remains->content <= remains->size && remains->size <= inodes_[old].durable.size());
+    const Inode inode = visible_names_[name] = durable_names_[name] = new_inode(remains->size);
+    File& file = inodes_[inode];
+    const File& was = inodes_[old];
+    was.durable.each([&](std::uint64_t page) {
+      if (page < remains->content) file.durable.set(page, was.durable[page]);
+    });
+    file.visible = file.durable;
+    file.sparse = was.sparse;
+    file.unreadable.insert(was.unreadable.begin(), was.unreadable.lower_bound(remains->content));
+  }
+  collect();
+}
+
 // ---- whole disks ------------------------------------------------------------------------------------------
 
 void Disk::clear() {

@@ -15,8 +15,8 @@ std::string Disk::describe(const io::DiskRequest& request, Inode inode) const {
   if (request.verb == io::DiskVerb::list || request.verb == io::DiskVerb::sync_directory) return verb;
   if (request.verb == io::DiskVerb::rename) return verb + " of " + request.name + " to " + request.new_name;
   if (!request.name.empty()) return verb + " of " + request.name;
-  const auto named = std::ranges::find(visible_names_, inode, [](const auto& each) { return each.second; });
-  const std::string file = named == visible_names_.end() ? "a removed file" : named->first;
+  std::string file = file_name_of(inode);
+  if (file.empty()) file = "a removed file";
   if (!io::moves_bytes(request.verb)) return verb + " of " + file;
   const std::uint64_t first = request.offset / io::kSectorBytes, count = request.length / io::kSectorBytes;
   if (count == 1) return verb + " of " + sim::describe(DiskSector{file, first});

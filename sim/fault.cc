@@ -205,7 +205,8 @@ bool Faults::aims(FaultKind kind) {
          kind == FaultKind::node_pause || kind == FaultKind::clock_step || kind == FaultKind::clock_freeze ||
          kind == FaultKind::disk_stall || kind == FaultKind::disk_sync_error || kind == FaultKind::disk_eio ||
          kind == FaultKind::disk_short || kind == FaultKind::disk_read_outage ||
-         kind == FaultKind::disk_scratch || kind == FaultKind::admin_snapshot;
+         kind == FaultKind::disk_scratch || kind == FaultKind::disk_lost_file ||
+         kind == FaultKind::node_retune || kind == FaultKind::admin_snapshot;
 }
 
 std::vector<io::NodeId> Faults::subjects(const FaultProgram& program) const {
@@ -230,6 +231,7 @@ void Faults::strike_nodes(const FaultProgram& program, std::uint64_t strike) {
   if (candidates.empty()) return;
   const io::NodeId node = pick(program, strike, candidates, 0);
   if (!world_.running(node)) return;
+  if (program.kind == FaultKind::node_retune) return retune(program, strike, node);
   world_.record_fault(program.kind, node, program.id);
   if (program.kind == FaultKind::node_pause) {
     pause(program, strike, node);
@@ -290,6 +292,13 @@ void Faults::crash(const FaultProgram& program, std::uint64_t strike, io::NodeId
   if (where == 0) world_.crash(node, order);
   if (where == 1) world_.crash_within(node, further, order);
   if (where == 2) world_.crash_on_disk(node, further, order);
+}
+
+void Faults::retune(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
+  std::optional<std::string> changes = mischief_->retune(node);
+  if (!changes) return world_.counters().downgrade(program.kind);
+  world_.record_fault(program.kind, node, program.id, std::move(*changes));
+  crash(program, strike, node);
 }
 
 void Faults::restart_all(const FaultProgram& program, std::uint64_t strike) {

@@ -133,6 +133,8 @@ class Mischief {
   virtual bool strike(const FaultProgram& program, io::NodeId node, std::uint64_t draw) = 0;
   // A state of a process begins or ends.
   virtual bool hold(const FaultProgram& program, io::NodeId node, bool on) = 0;
+  // From its next life on, this node has other settings. Which, in words; nothing: it keeps its own, which counts as downgraded.
+  virtual std::optional<std::string> retune(io::NodeId) { return std::nullopt; }
   // The same number for parcels that play the same part in the protocol, under every compiler.
   virtual std::uint64_t kind_of(const io::Parcel&) const { return 0; }
   // What a later version with another format would have left on this disk. All of it settled; nothing if formats are unknown.
@@ -191,6 +193,7 @@ class Faults {
   void strike_nodes(const FaultProgram& program, std::uint64_t strike);
   CrashOrder crash_order(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void crash(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
+  void retune(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void restart_all(const FaultProgram& program, std::uint64_t strike);
   void pause(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void outlive_lease(const FaultProgram& program, std::uint64_t strike, io::NodeId client);
@@ -236,6 +239,7 @@ class Faults {
   bool damage(const FaultProgram& program, io::NodeId node, const DiskItem& item, const DiskSector& sector,
               std::span<const DiskItem> items, std::uint64_t draw);
   void scratch(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
+  void lose_files(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void rot_quorum(const FaultProgram& program, std::uint64_t strike);
   void begin_to_forget(const FaultProgram& program, bool on);
   void forget(std::size_t index, std::uint64_t strike);

@@ -1,6 +1,7 @@
 // Strikes of fault programs on disks.
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
@@ -23,6 +24,64 @@ std::map<std::string, std::vector<DiskSector>> fetchable_sectors(const Disk& dis
   }
   for (auto& [name, sectors] : files) std::ranges::sort(sectors, {}, &DiskSector::page);
   return files;
+}
+
+// Those that can be fetched, or the others that would be missed.
+std::vector<std::string> files_of(std::span<const DiskItem> items, bool fetchable) {
+  std::set<std::string> files;
+  for (const DiskItem& item : items) {
+    if (item.file_is_fetchable == fetchable && !item.file_is_unlisted) files.insert(item.file);
+  }
+  return {files.begin(), files.end()};
+}
+
+// Of a strike on many files: which share of them.
+constexpr std::array<std::uint32_t, 4> kFilesPermille{1000, 700, 400, 100};
+
+// What such a strike does to one of them; by its name, so that it is the same whatever others there are.
+class FileDraws {
+ public:
+  FileDraws(Decisions& decisions, std::uint32_t place, std::uint64_t strike, const std::string& file)
+      : decisions_(decisions),
+        place_(place),
+        strike_(strike),
+        name_(io::digest64(std::as_bytes(std::span(file)))) {}
+
+  bool is_struck(std::uint32_t permille) const { return decisions_.permille(key(kIsStruck), permille); }
+  bool is_unreadable() const { return decisions_.one_in(key(kIsUnreadable), 2); }
+  // Neutral: all.
+  std::span<const DiskSector> stretch_of(std::span<const DiskSector> sectors) const {
+    if (!decisions_.one_in(key(kIsStretch), 2)) return sectors;
+    sectors = sectors.subspan(decisions_.below(key(kFirst), sectors.size()));
+    return sectors.first(1 + decisions_.below(key(kLength), sectors.size()));
+  }
+  // It is gone, which is neutral; or cut short; or zeros. Those begin in the middle only where it can be fetched: elsewhere they may
+  // look like what was never written.
+  std::optional<Disk::Remains> remains(std::uint64_t size, bool fetchable) const {
+    enum Way : std::uint64_t { kGone, kCut, kZeros, kWays };
+    const std::uint64_t way = decisions_.below(key(kWay), kWays);
+    if (way == kGone) return std::nullopt;
+    const bool keeps_some = (way == kCut || fetchable) && decisions_.one_in(key(kIsStretch), 2);
+    const std::uint64_t content = keeps_some ? decisions_.below(key(kFirst), size) : 0;
+    return Disk::Remains{way == kCut ? content : size, content};
+  }
+
+ private:
+  enum Question : std::uint64_t { kIsStruck, kIsUnreadable, kIsStretch, kFirst, kLength, kWay };
+  ChoiceKey key(Question question) const {
+    return {Choice::fault_target, place_, 0, io::keyed_hash(name_, {strike_, question}) >> 2};
+  }
+
+  Decisions& decisions_;
+  std::uint32_t place_;
+  std::uint64_t strike_;
+  std::uint64_t name_;
+};
+
+std::string fate_of(const std::optional<Disk::Remains>& remains) {
+  if (!remains) return " is gone";
+  return (remains->content == remains->size ? " ends before sector " : " is zeros from sector ") +
+         std::to_string(remains->content);
 }
 
 }  // namespace
@@ -100,6 +159,7 @@ bool Faults::strikes_disk(const FaultProgram& program, std::uint64_t strike, io:
     case FaultKind::disk_lost_write:
     case FaultKind::disk_stale_read: strike_sector(program, strike, node); return true;
     case FaultKind::disk_scratch: scratch(program, strike, node); return true;
+    case FaultKind::disk_lost_file: lose_files(program, strike, node); return true;
     case FaultKind::disk_wiped: wipe(program, strike, node); return true;
     case FaultKind::disk_swapped: swap_disks(program, strike, node); return true;
     case FaultKind::node_upgrade: take_upgrade_back(program, strike, node); return true;
@@ -222,8 +282,6 @@ bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem
 // Bad sectors come together, in place and in time (Bairavasundaram et al., SIGMETRICS 2007 and FAST 2008). Of all files, or of some,
 // the whole or a stretch rots or cannot be read. Neutral: none; of a file that is struck, all of it rots.
 void Faults::scratch(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
-  enum Question : std::uint64_t { kIsStruck, kIsUnreadable, kIsStretch, kFirst, kLength };
-  constexpr std::array<std::uint32_t, 4> kFilesPermille{1000, 700, 400, 100};
   if (disk_has_another_story(node)) return;
   Decisions& decisions = world_.decisions();
   const std::uint32_t share = kFilesPermille[decisions.below(
@@ -231,18 +289,10 @@ void Faults::scratch(const FaultProgram& program, std::uint64_t strike, io::Node
   std::vector<DiskSector> rotten, unreadable;
   std::string where;
   for (const auto& [file, all] : fetchable_sectors(world_.disk(node), items_of(node))) {
-    const std::uint64_t name = io::digest64(std::as_bytes(std::span(file)));
-    const auto key = [&](Question question) {
-      return ChoiceKey{Choice::fault_target, place_of(program, 7), 0,
-                       io::keyed_hash(name, {strike, question}) >> 2};
-    };
-    if (!decisions.permille(key(kIsStruck), share)) continue;
-    std::span<const DiskSector> sectors = all;
-    if (decisions.one_in(key(kIsStretch), 2)) {
-      sectors = sectors.subspan(decisions.below(key(kFirst), sectors.size()));
-      sectors = sectors.first(1 + decisions.below(key(kLength), sectors.size()));
-    }
-    const bool fails = decisions.one_in(key(kIsUnreadable), 2);
+    const FileDraws draws(decisions, place_of(program, 7), strike, file);
+    if (!draws.is_struck(share)) continue;
+    const std::span<const DiskSector> sectors = draws.stretch_of(all);
+    const bool fails = draws.is_unreadable();
     std::ranges::copy(sectors, std::back_inserter(fails ? unreadable : rotten));
     where += (where.empty() ? "" : "; ") + describe(sectors.front()) + " to " +
              std::to_string(sectors.back().page) + (fails ? " unreadable" : " rotten");
@@ -252,6 +302,42 @@ void Faults::scratch(const FaultProgram& program, std::uint64_t strike, io::Node
     return world_.counters().downgrade(program.kind);
   world_.record_fault(program.kind, node, rotten.size() + unreadable.size(), where);
   world_.disk(node).scratch(rotten, unreadable);
+}
+
+// After a power loss the file system is mended at the cost of files (Alagappan et al., FAST 2018, §2). As a rule those are some or all
+// that can be fetched; else one of the others. Neutral: none.
+void Faults::lose_files(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
+  constexpr std::uint32_t kOthersPermille = 200;
+  if (disk_has_another_story(node)) return;
+  Decisions& decisions = world_.decisions();
+  const auto key = [&](std::uint32_t which) {
+    return ChoiceKey{Choice::fault_target, place_of(program, which), 0, strike};
+  };
+  const bool fetchable = !decisions.permille(key(8), kOthersPermille);
+  const Booking booking{node, fetchable ? LossClass::much_content : LossClass::damage, program.kind};
+  if (!ledger_.allows(booking)) return world_.counters().downgrade(program.kind);
+  power_off(node);
+  world_.boot(node, length_of(program, strike, 0));
+  std::vector<std::string> files = files_of(items_of(node), fetchable);
+  const auto draws_for = [&](const std::string& file) {
+    return FileDraws(decisions, place_of(program, 7), strike, file);
+  };
+  if (fetchable) {
+    const std::uint32_t share = kFilesPermille[decisions.below(key(6), kFilesPermille.size())];
+    std::erase_if(files, [&](const std::string& file) { return !draws_for(file).is_struck(share); });
+  } else if (!files.empty()) {
+    files = {files[decisions.below(key(6), files.size())]};
+  }
+  if (files.empty() || !ledger_.grant(booking)) return;
+  Disk& disk = world_.disk(node);
+  std::string where;
+  for (const std::string& file : files) {
+    const auto remains = draws_for(file).remains(disk.durable_pages(file), fetchable);
+    where += (where.empty() ? "" : "; ") + file + fate_of(remains);
+    disk.lose_file(file, remains);
+  }
+  world_.record_fault(program.kind, node, files.size(), where);
+  disk.fired(program.kind);
 }
 
 // The same content is damaged wherever a quorum holds it. Nobody promises that it can be read again; only that nobody

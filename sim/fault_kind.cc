@@ -66,8 +66,10 @@ constexpr std::array<std::string_view, kFaultKinds> kNames{
     "admin.pause",
     "disk.read_outage",
     "disk.scratch",
+    "node.retune",
+    "disk.lost_file",
 };
-static_assert(static_cast<std::size_t>(FaultKind::disk_scratch) + 1 == kFaultKinds);
+static_assert(static_cast<std::size_t>(FaultKind::disk_lost_file) + 1 == kFaultKinds);
 }  // namespace
 
 std::string_view name_of(FaultKind kind) {
@@ -124,12 +126,14 @@ bool strikes(FaultKind kind) {
     case FaultKind::disk_short:
     case FaultKind::disk_read_outage:
     case FaultKind::disk_scratch:
+    case FaultKind::disk_lost_file:
     case FaultKind::disk_wiped:
     case FaultKind::disk_swapped:
     case FaultKind::disk_rot_quorum:
     case FaultKind::disk_lying_sync:
     case FaultKind::disk_old_copy:
     case FaultKind::node_upgrade:
+    case FaultKind::node_retune:
     case FaultKind::client_zombie:
     case FaultKind::client_garbage:
     case FaultKind::load_burst:
@@ -155,7 +159,8 @@ bool is_of_a_crash(FaultKind kind) {
 bool stops_nodes(FaultKind kind) {
   return (kind >= FaultKind::disk_rot && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind) ||
          kind == FaultKind::node_upgrade || kind == FaultKind::disk_read_outage ||
-         kind == FaultKind::disk_scratch;
+         kind == FaultKind::disk_scratch || kind == FaultKind::disk_lost_file ||
+         kind == FaultKind::node_retune;
 }
 
 bool makes_forget(FaultKind kind) {
@@ -170,7 +175,7 @@ bool is_mischief(FaultKind kind) {
   return kind == FaultKind::client_garbage || kind == FaultKind::load_burst ||
          kind == FaultKind::load_hot_key || kind == FaultKind::admin_transfer ||
          kind == FaultKind::admin_snapshot || kind == FaultKind::admin_truncate ||
-         kind == FaultKind::admin_pause || kind == FaultKind::node_memory;
+         kind == FaultKind::admin_pause || kind == FaultKind::node_memory || kind == FaultKind::node_retune;
 }
 
 bool strikes_clients(FaultKind kind) {

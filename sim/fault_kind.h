@@ -77,8 +77,10 @@ enum class FaultKind : std::uint8_t {
   admin_pause,
   disk_read_outage,
   disk_scratch,
+  node_retune,
+  disk_lost_file,
 };
-inline constexpr std::size_t kFaultKinds = 63;
+inline constexpr std::size_t kFaultKinds = 65;
 // Beyond what the ledger ever allows in bounded mode: only `--mode unbounded` has it.
 [[nodiscard]] constexpr bool only_unbounded(FaultKind kind) {
   return kind == FaultKind::disk_rot_quorum || kind == FaultKind::clock_wild;

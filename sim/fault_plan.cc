@@ -138,6 +138,7 @@ constexpr AtSites kAtSites[] = {
     {Sites::requests, FaultKind::disk_read_outage, 100},
     {Sites::requests, FaultKind::disk_short, 100},
     {Sites::marks, FaultKind::disk_scratch, 100},
+    {Sites::marks, FaultKind::disk_lost_file, 100},
 };
 
 std::uint32_t PlanDraw::programs_of(FaultKind kind) {
@@ -285,6 +286,11 @@ void PlanDraw::fill_strikes(FaultProgram& program, std::uint32_t number) {
       between(8, 2);
       lasting(5, 300);
       program.count = static_cast<std::uint32_t>(range(program.kind, number, 9, 1, 4));
+      break;
+    case FaultKind::disk_lost_file:
+    case FaultKind::node_retune:
+      between(12, 2);
+      lasting(5, 500);
       break;
     case FaultKind::node_restart_all:
       between(4, 1);

@@ -17,14 +17,18 @@ void Ledger::forget(std::uint64_t group, std::uint32_t half) {
   std::erase_if(halves_, [&](const Half& known) { return known.group == group && known.half == half; });
 }
 
-bool Ledger::grant(const Booking& booking) {
+bool Ledger::allows(const Booking& booking) const {
   // The other classes take nothing that was acknowledged, so no number of them can strand a healed core.
   const bool forgets = booking.loss == LossClass::amnesia;
   if (forgets && may_forget_ && !may_forget_(booking.node)) return false;
   const bool strands =
       (booking.loss == LossClass::damage || booking.loss == LossClass::much_content || forgets) &&
       (!quorums_remain_without(booking.node) || !contents_remain_without(booking.node));
-  if (strands && mode_ == LedgerMode::bounded) return false;
+  return !strands || mode_ != LedgerMode::bounded;
+}
+
+bool Ledger::grant(const Booking& booking) {
+  if (!allows(booking)) return false;
   if (!booked(booking.node, booking.loss)) bookings_.push_back(booking);
   return true;
 }

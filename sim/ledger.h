@@ -70,6 +70,8 @@ struct DiskItem {
   std::uint64_t to = 0;
   // No promise hangs on any of its file: the node can do without, and gets it anew.
   bool file_is_fetchable = false;
+  // Promises may hang on its file, and nothing else on the disk says that there is one.
+  bool file_is_unlisted = false;
 
   // Whatever else of this sort is damaged with it, the node can tell, goes on, and fetches what is missing.
   bool is_fetchable() const { return file_is_fetchable || (bulk && exposure == Exposure::detectable); }
@@ -103,6 +105,8 @@ class Ledger {
   // May this node take this loss now? Booked if so. A loss that is booked already is granted again, and
   // booked once.
   [[nodiscard]] bool grant(const Booking& booking);
+  // Likewise, and nothing is booked.
+  [[nodiscard]] bool allows(const Booking& booking) const;
   // May this content of this node be damaged now? Booked if so. In bounded mode somebody else among `nodes` must hold it whole,
   // who is not lost.
   [[nodiscard]] bool grant_content(const Booking& booking, const DiskItem& item,

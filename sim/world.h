@@ -87,7 +87,7 @@ struct CrashOrder {
 struct FaultRecord {
   FaultKind kind{};
   std::uint64_t detail = 0;  // its id; of damage to a sector, the page
-  std::string where;         // in words, if it struck a sector or a request of a disk; not in the chain
+  std::string where;         // in words: the sector, request or settings that it struck; not in the chain
 };
 
 // Why a run is over. A signature names the failure without numbers that differ between runs, so that a

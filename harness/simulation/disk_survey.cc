@@ -137,7 +137,9 @@ void survey_batch(const Batch& batch, Exposure identity, bool proven, std::vecto
 
 std::optional<segments::Seal> seal_at(const sim::Disk& disk, const DiskSector& at) {
   auto seal = segments::decode_seal(sector_at(disk, at));
-  if (!seal || seal->offset != at.page * kSectorBytes) return std::nullopt;
+  if (!seal || seal->offset != at.page * kSectorBytes ||
+      seal->file_bytes != disk.durable_pages(at.file) * kSectorBytes)
+    return std::nullopt;
   return std::move(*seal);
 }
 
@@ -182,7 +184,7 @@ void survey_sealed(const sim::Disk& disk, std::vector<DiskItem>& items) {
     if (!segments::name_from(entry.name) || pages < 3) continue;
     const auto first = seal_at(disk, {entry.name, 0});
     const auto last = seal_at(disk, {entry.name, pages - 1});
-    if (!first && !last) continue;  // it is being made
+    if (!first && !last) continue;  // it is being made, or was cut
     const segments::Seal& seal = first ? *first : *last;
     const Exposure exposure = first && last ? Exposure::masked : Exposure::forgetful;
     const std::size_t of_others = items.size();
@@ -273,6 +275,10 @@ std::vector<DiskItem> survey_disk(const sim::Disk& disk) {
     // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): a kept batch is never null
     survey_batch(batch, identity, i < proven, items);
   }
+  // Journal files are known by their numbers alone.
+  const std::string& in_use = batches.back().file;
+  const bool is_newest = disk.durable_pages(journal::file_name(journal::sequence_of(in_use) + 1)) == 0;
+  for (DiskItem& item : items) item.file_is_unlisted = is_newest && item.file == in_use;
   return items;
 }
 

@@ -149,6 +149,10 @@ bool ClusterMischief::hold(const sim::FaultProgram& program, io::NodeId node, bo
   return true;
 }
 
+std::optional<std::string> ClusterMischief::retune(io::NodeId node) {
+  return options_.retune ? options_.retune(node) : std::nullopt;
+}
+
 std::vector<sim::Rewritten> ClusterMischief::as_of_a_later_version(const sim::Disk& disk,
                                                                    std::uint64_t draw) {
   return harness::as_of_a_later_version(disk, draw);

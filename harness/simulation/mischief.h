@@ -12,11 +12,14 @@
 // admin.pause      a partition is to commit nothing for a moment, as if a backup looked for one
 // node.memory      queues and caches of a process get a few KiB
 // node.upgrade     a file is of a later version, which was taken back (later_version.h)
+// node.retune      a node is started again with other settings (shape.h)
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -34,6 +37,8 @@ struct MischiefOptions {
   std::uint32_t call_bytes_max = kAppendCallBytesMax;  // nodes refuse more (GroupOptions)
   // Partitions whose history nobody needs now. Not given: there are none.
   std::function<std::vector<GroupId>()> spare_histories{};
+  // As sim::Mischief::retune. Not given: settings stay.
+  std::function<std::optional<std::string>(io::NodeId)> retune{};
 };
 
 // Of what is legal, and may commit; and of what must not, whatever the nodes make of it.
@@ -49,6 +54,7 @@ class ClusterMischief final : public sim::Mischief {
 
   bool strike(const sim::FaultProgram& program, io::NodeId node, std::uint64_t draw) override;
   bool hold(const sim::FaultProgram& program, io::NodeId node, bool on) override;
+  std::optional<std::string> retune(io::NodeId node) override;
   std::uint64_t kind_of(const io::Parcel& parcel) const override;
   std::vector<sim::Rewritten> as_of_a_later_version(const sim::Disk& disk, std::uint64_t draw) override;
 

@@ -107,6 +107,10 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::disk_scratch, "group.mends_a_segment", kNamesItsCause},
     {FaultKind::disk_scratch, "group.no_snapshot_can_be_read", kNamesItsCause},
 
+    {FaultKind::disk_lost_file, "group.mends_a_segment", kNamesItsCause},
+    {FaultKind::disk_lost_file, "group.no_snapshot_can_be_read", kNamesItsCause},
+    {FaultKind::disk_lost_file, "node.stopped_by.damage", kNamesItsCause},
+
     // By the scrubber.
     {FaultKind::disk_rot, "node.damaged_journal_file", kNamesItsCause},
     {FaultKind::disk_rot, "node.damaged_table", kNamesItsCause},
@@ -144,11 +148,12 @@ constexpr NoticeRule kRules[] = {
 
     {FaultKind::node_upgrade, "node.stopped_by.later_version", kNamesItsCause},
     {FaultKind::node_upgrade, "wire.peer_is_older", kNamesItsCause},
+    {FaultKind::node_retune, "journal.file_of_other_settings", kNamesItsCause},
     {FaultKind::disk_old_copy, "node.stopped_by.forgetting", kNamesItsCause},
     {FaultKind::disk_lying_sync, "node.stopped_by.forgetting", kNamesItsCause},
     {FaultKind::disk_lying_sync, "node.stopped_by.damage", kNamesItsCause},
     {FaultKind::disk_lying_sync, "node.stopped_by.misplaced_bytes", kNamesItsCause},
-    {FaultKind::disk_lying_sync, "node.stopped_by.no_snapshot", kNamesItsCause},
+    {FaultKind::disk_lying_sync, "group.no_snapshot_can_be_read", kNamesItsCause},
     {FaultKind::disk_lying_sync, "node.stopped_by.an_old_superblock", kNamesItsCause},
     {FaultKind::disk_lying_sync, "node.stopped_by.a_gap_in_a_log", kNamesItsCause},
 

@@ -1,6 +1,6 @@
 // Whether a node has come to rest: with no fault and no request left, it has read its whole disk again and is whole, writes nothing, asks
-// for no history, and keeps neither too large a journal nor a sealed file that it does not know. No client sees it if one of these fails,
-// until a disk is full or worn, or the next fault comes.
+// for no history, and keeps neither too large a journal nor a sealed file that it does not know, nor handles that it has no use for. No
+// client sees it if one of these fails, until a disk is full or worn, or the next fault comes.
 //
 // Cost: a look at each message and each request to the disk; of unrest(), all files of the node.
 #pragma once
@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 
 #include "node/node.h"
@@ -20,8 +21,8 @@ class RestWatch {
   // Longer than the pause between two rounds of mending, at the usual election timeout.
   static constexpr io::Duration kStill = io::seconds(4);
 
-  // With rare branches armed, leaders step down for no reason, and that is written.
-  RestWatch(const node::NodeOptions& options, bool rare_branches);
+  // `settings`: all that a node may have had. With rare branches armed, leaders step down for no reason, and that is written.
+  RestWatch(std::span<const node::NodeOptions> settings, bool rare_branches);
 
   // Times are the world's.
   void on_step(const node::Node& node, const node::Effects& effects, io::Instant now);
@@ -37,7 +38,7 @@ class RestWatch {
     io::Instant wrote_at;
     io::Instant asked_at;
   };
-  std::uint64_t journal_bytes_max_;
+  std::uint64_t journal_bytes_kept_ = 0;  // whatever the limit is
   bool may_write_;
   std::map<NodeId, Seen> nodes_;
 };

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <charconv>
 #include <span>
+#include <tuple>
 
 namespace reel::harness {
 namespace {
@@ -98,7 +100,8 @@ constexpr std::uint32_t kRpcPermille = 40;
 
 class Draw {
  public:
-  explicit Draw(sim::Decisions& decisions) : decisions_(decisions) {}
+  // `whose`: 0 for the run's own shape.
+  explicit Draw(sim::Decisions& decisions, std::uint32_t whose = 0) : decisions_(decisions), whose_(whose) {}
   std::uint64_t range(Place place, std::uint64_t low, std::uint64_t high, std::uint64_t counter = 0) {
     return decisions_.range(key(place, counter), low, high);
   }
@@ -122,14 +125,17 @@ class Draw {
   std::map<std::string, std::uint64_t> knobs;  // for Shape
 
  private:
-  static sim::ChoiceKey key(Place place, std::uint64_t counter) {
-    return {sim::Choice::harness, static_cast<std::uint32_t>(place), 0, counter};
+  sim::ChoiceKey key(Place place, std::uint64_t counter) const {
+    return {sim::Choice::harness, static_cast<std::uint32_t>(place), whose_, counter};
   }
   sim::Decisions& decisions_;
+  std::uint32_t whose_;
 };
 
 // Of the knobs, this share leaves its default in any one run.
 constexpr std::uint32_t kKnobPermille = 350;
+
+std::string name_of_knob(const auto& knob) { return std::string(knob.part).append(".").append(knob.name); }
 
 std::uint64_t counter_of_knob(const std::string& name) {
   return io::digest64(std::as_bytes(std::span(name))) >> 2;
@@ -139,7 +145,7 @@ std::uint64_t counter_of_knob(const std::string& name) {
 template <class Options>
 void draw_knobs(Draw& draw, Options& options) {
   for_each_knob<Options>([&](const auto& knob) {
-    const std::string name = std::string(knob.part).append(".").append(knob.name);
+    const std::string name = name_of_knob(knob);
     const std::uint64_t number = counter_of_knob(name);
     if (!draw.permille(Place::dimension, kKnobPermille, number)) return;
     const std::uint64_t value =
@@ -147,6 +153,36 @@ void draw_knobs(Draw& draw, Options& options) {
     set_knob(options.*knob.member, value);
     draw.knobs[name] = value;
   });
+}
+
+// Every struct of a node's options that has knobs, but for the journal's.
+template <class Visit>
+void for_each_part(node::NodeOptions& node, const Visit& visit) {
+  node::GroupOptions& group = node.group;
+  std::apply([&](auto&... parts) { (visit(parts), ...); },
+             std::tie(node, group, group.admission, group.raft, group.compactor, group.compactor.writer,
+                      node.archive, node.scrubber, node.archive_pace));
+}
+
+void draw_node_knobs(Draw& draw, node::NodeOptions& node) {
+  for_each_part(node, [&draw](auto& part) { draw_knobs(draw, part); });
+  segments::WriterOptions& writer = node.group.compactor.writer;
+  writer.write_bytes -= writer.write_bytes % io::kSectorBytes;
+  node::AdmissionOptions& admission = node.group.admission;
+  admission.bytes_min = std::min(admission.bytes_min, admission.bytes_max);
+}
+
+// By name; times in nanoseconds.
+std::map<std::string, std::uint64_t> settings_of(node::NodeOptions node) {
+  std::map<std::string, std::uint64_t> settings{{"journal.file_bytes", node.journal.file_bytes},
+                                                {"journal.identity_sectors", node.journal.identity_sectors}};
+  const auto add = [&settings]<class Options>(const Options& options) {
+    for_each_knob<Options>(
+        [&](const auto& knob) { settings[name_of_knob(knob)] = knob_number(options.*knob.member); });
+  };
+  for_each_part(node, add);
+  add(node.journal);
+  return settings;
 }
 
 void draw_node(Draw& draw, node::NodeOptions& node) {
@@ -161,42 +197,39 @@ void draw_node(Draw& draw, node::NodeOptions& node) {
   node.scrubber.pause = io::seconds(2);  // a short run's disk is read more than once
   group.call_bytes_max = 1u << 18;
   group.admission.bytes_min = 1u << 17;  // a queue that a short run can fill
-  draw_knobs(draw, node);
-  draw_knobs(draw, group);
-  draw_knobs(draw, group.admission);
-  draw_knobs(draw, group.raft);
-  draw_knobs(draw, group.compactor);
-  segments::WriterOptions& writer = group.compactor.writer;
-  draw_knobs(draw, writer);
-  writer.write_bytes -= writer.write_bytes % io::kSectorBytes;
-  draw_knobs(draw, node.archive);
-  draw_knobs(draw, node.scrubber);
-  draw_knobs(draw, node.archive_pace);
-  group.admission.bytes_min = std::min(group.admission.bytes_min, group.admission.bytes_max);
+  draw_node_knobs(draw, node);
 }
 
-void draw_journal(Draw& draw, node::NodeOptions& node) {
-  journal::Options& journal = node.journal;
-  journal.file_bytes = 1u << 20;
-  journal.hard_state_pages = 1;  // room for more groups than any simulated cluster has
-  journal.manifest_pages = 1;
-  if (draw.dimension(Place::journal_file)) {
-    journal.file_bytes = std::uint64_t{1} << draw.range(Place::journal_file, 18, 22);
-  }
-  const std::uint64_t sectors = journal.file_bytes / io::kSectorBytes;
-  journal.identity_sectors = static_cast<std::uint32_t>(sectors / 3);
-  if (draw.dimension(Place::identity_sectors)) {
-    journal.identity_sectors =
-        static_cast<std::uint32_t>(draw.log_range(Place::identity_sectors, 8, sectors / 3));
-  }
-  journal.batch_bytes_max = static_cast<std::uint32_t>(journal.file_bytes / 4);
+// At least, of the largest ones: an entry must fit into a file's body zone.
+constexpr std::uint64_t kEntriesPerFile = 8;
+
+std::uint64_t draw_file_bytes(Draw& draw) {
+  return std::uint64_t{1} << draw.range(Place::journal_file, 18, 22);
+}
+
+void draw_identity_sectors(Draw& draw, journal::Options& journal) {
+  const std::uint64_t most = journal.file_bytes / io::kSectorBytes / 3;
+  journal.identity_sectors = static_cast<std::uint32_t>(
+      draw.dimension(Place::identity_sectors) ? draw.log_range(Place::identity_sectors, 8, most) : most);
+}
+
+void draw_journal_knobs(Draw& draw, journal::Options& journal) {
   draw_knobs(draw, journal);
   // Small files are soon full: with only one of them ready a slow disk makes the journal stand still at each.
   const std::uint64_t ready = std::max<std::uint64_t>(1, (1u << 20) / journal.file_bytes);
   journal.files_ahead = std::max(journal.files_ahead, static_cast<std::uint32_t>(ready));
-  // An entry must fit into a file's body zone.
+}
+
+void draw_journal(Draw& draw, node::NodeOptions& node) {
+  journal::Options& journal = node.journal;
+  journal.hard_state_pages = 1;  // room for more groups than any simulated cluster has
+  journal.manifest_pages = 1;
+  journal.file_bytes = draw.dimension(Place::journal_file) ? draw_file_bytes(draw) : 1u << 20;
+  draw_identity_sectors(draw, journal);
+  journal.batch_bytes_max = static_cast<std::uint32_t>(journal.file_bytes / 4);
+  draw_journal_knobs(draw, journal);
   node.group.entry_bytes_max =
-      std::min<std::uint32_t>(node.group.entry_bytes_max, static_cast<std::uint32_t>(journal.file_bytes / 8));
+      std::min(node.group.entry_bytes_max, static_cast<std::uint32_t>(journal.file_bytes / kEntriesPerFile));
 }
 
 // Where rare branches use them: a crash may keep some pages of a round, and lose others.
@@ -510,25 +543,22 @@ Workload draw_workload(Draw& draw, const SimulationOptions& wanted) {
   return kWorkloads[draw.pick(Place::alone, weights)];
 }
 
-// It waits for rounds of the scrubbers, of which a slow one takes minutes.
-bool can_rest(const SimulationOptions& options, const node::NodeOptions& node) {
+// The third phase waits for rounds of the scrubbers, of which a slow one takes minutes.
+bool scrubs_fast(const node::NodeOptions& node) {
   const std::uint64_t steps_per_second = node.scrubber.bytes_per_second / node.scrubber.piece_bytes;
   const std::uint64_t bytes_per_step =
       std::uint64_t{node.archive.reads_in_flight_max} * node.group.compactor.writer.block_bytes;
-  const bool is_fast =
-      steps_per_second >= 8 && bytes_per_step >= 8192 && node.scrubber.pause <= io::seconds(8);
-  return is_fast && options.mode == Mode::bounded;
+  return steps_per_second >= 8 && bytes_per_step >= 8192 && node.scrubber.pause <= io::seconds(8);
 }
 
 // Timeouts that this network and these disks can keep, or a healthy cluster has no leader for long: being too slow for
 // one's timeouts is the business of net.delay and disk.latency.
-void fit_timeouts(Shape& shape) {
-  const sim::NetworkOptions& network = shape.world.network;
-  const sim::DiskOptions& disk = shape.world.disk;
+void fit_timeouts(const sim::WorldOptions& world, node::GroupOptions& group) {
+  const sim::NetworkOptions& network = world.network;
+  const sim::DiskOptions& disk = world.disk;
   constexpr std::int64_t kTail = 6;  // means of an exponential that are hardly ever exceeded
   const io::Duration round = (network.base_max + network.jitter_mean * kTail) * 2 + disk.write_base +
                              disk.sync_base + disk.jitter_mean * kTail;
-  node::GroupOptions& group = shape.node.group;
   group.election_timeout = std::max(group.election_timeout, round * 4);
   group.heartbeat_interval = std::max(std::min(group.heartbeat_interval, group.election_timeout / 4), round);
 }
@@ -600,16 +630,45 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
     disk.jitter_mean = disk.jitter_mean * factor;
   }
   draw_overload(draw, options, shape);
-  fit_timeouts(shape);
+  fit_timeouts(shape.world, shape.node.group);
   // Rare branches (faults.md); which of them are armed is the core's to draw from this seed.
   if (options.setting != Setting::calm && draw.permille(Place::buggify, 250)) {
     shape.rare_seed = draw.range(Place::buggify, 1, std::uint64_t{1} << 62, 1);
     add_table_pages(Rares::arm(shape.rare_seed), shape.node.journal);
   }
-  shape.can_rest = can_rest(options, shape.node);
+  shape.can_rest = options.mode == Mode::bounded && scrubs_fast(shape.node);
   shape.rests = shape.can_rest && draw.permille(Place::rests, options.setting == Setting::harsh ? 400 : 100);
   shape.knobs = std::move(draw.knobs);
   return shape;
+}
+
+std::string draw_other_settings(const Shape& shape, NodeId node, std::uint32_t life,
+                                sim::Decisions& decisions, node::NodeOptions& options) {
+  Draw draw(decisions, life << 8 | static_cast<std::uint32_t>(node.value));
+  const node::NodeOptions before = options;
+  draw_node_knobs(draw, options);
+  // Whoever makes an entry, it fits into everybody's files.
+  const std::uint32_t entry_bytes_max = shape.node.group.entry_bytes_max;
+  options.group.entry_bytes_max = std::min(options.group.entry_bytes_max, entry_bytes_max);
+  journal::Options& journal = options.journal;
+  if (draw.dimension(Place::journal_file)) {
+    journal.file_bytes = std::max(draw_file_bytes(draw), std::bit_ceil(entry_bytes_max * kEntriesPerFile));
+    draw_identity_sectors(draw, journal);
+  }
+  draw_journal_knobs(draw, journal);
+  fit_timeouts(shape.world, options.group);
+  if (shape.can_rest && !scrubs_fast(options)) {
+    options.scrubber = before.scrubber;
+    options.archive.reads_in_flight_max = before.archive.reads_in_flight_max;
+    options.group.compactor.writer.block_bytes = before.group.compactor.writer.block_bytes;
+  }
+  std::string changes;
+  const auto earlier = settings_of(before);
+  for (const auto& [name, value] : settings_of(options)) {
+    if (value != earlier.at(name))
+      changes += (changes.empty() ? "" : ", ") + name + " " + std::to_string(value);
+  }
+  return changes;
 }
 
 const char* obstacle_to(sim::FaultKind kind, const SimulationOptions& options) {
@@ -637,7 +696,9 @@ bool is_knob(const sim::ChoiceKey& key) {
 
 std::string knob_of(const sim::ChoiceKey& key, const Shape& shape) {
   const auto place = static_cast<Place>(key.place);
-  if (key.kind != sim::Choice::harness || (place != Place::dimension && place != Place::knob)) return "";
+  if (key.kind != sim::Choice::harness || key.node != 0 ||
+      (place != Place::dimension && place != Place::knob))
+    return "";
   const std::uint64_t counter =
       place == Place::knob ? key.counter / 2 : key.counter;  // log_range() draws twice
   for (const auto& [name, value] : shape.knobs) {

@@ -149,7 +149,7 @@ struct Shape {
   std::uint32_t backup_runs = 0;             // before each restore
   bool lock_looks = false;                   // they ask what became of a request before they resolve it
   bool rests = false;                        // it has a third phase
-  bool can_rest = false;                     // it has one after a scratch
+  bool can_rest = false;                     // it has one after a node has lost much content
   bool rpc = false;                          // Wire::rpc
   std::uint32_t stream_damage_permille = 0;  // of segments between replicas under net.corrupt, at least
   io::Duration storm = io::seconds(10);      // how long faults go on
@@ -165,6 +165,10 @@ struct Shape {
 inline constexpr std::uint64_t kFirstClient = 101;
 
 [[nodiscard]] Shape draw_shape(const SimulationOptions& options, sim::Decisions& decisions);
+// For node.retune: some knobs of one node of this shape get other values in this life, and its next journal files may get another size.
+// What has to be the same on all nodes stays. Returns what has changed, for people.
+[[nodiscard]] std::string draw_other_settings(const Shape& shape, NodeId node, std::uint32_t life,
+                                              sim::Decisions& decisions, node::NodeOptions& options);
 // Is it about one dimension's leaving its default? Then 0 says no.
 [[nodiscard]] bool is_knob(const sim::ChoiceKey& key);
 // Which of the knobs that were drawn this choice is about; empty: none.

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
 namespace reel::harness {
 namespace {
 
@@ -27,6 +29,30 @@ TEST(Shape, OptionsSurviveTheirMap) {
   EXPECT_EQ(back->nodes, options.nodes);
   EXPECT_EQ(back->faults, options.faults);
   EXPECT_TRUE(back->priorities);
+}
+
+// A node that is retuned could get a journal that no start accepts or that another node's entry does not fit into, or rules of its
+// own for what all must decide alike; or every life could draw the same.
+TEST(Shape, OtherSettingsFitTheCluster) {
+  std::set<std::string> drawn;
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    sim::Decisions decisions(seed);
+    SimulationOptions options;
+    options.seed = seed;
+    const Shape shape = draw_shape(options, decisions);
+    node::NodeOptions node = shape.node;
+    for (std::uint32_t life = 1; life <= 5; ++life) {
+      const std::uint64_t file_bytes = node.journal.file_bytes;
+      const std::string changes = draw_other_settings(shape, NodeId(1), life, decisions, node);
+      drawn.insert(changes);
+      EXPECT_EQ(changes.contains("journal.file_bytes"), node.journal.file_bytes != file_bytes);
+      EXPECT_EQ(journal::problem_with(node.journal), std::nullopt);
+      EXPECT_GE(journal::payload_bytes_max(node.journal), shape.node.group.entry_bytes_max);
+      EXPECT_LE(node.group.entry_bytes_max, shape.node.group.entry_bytes_max);
+      EXPECT_EQ(node.group.log.lock_keys_max, shape.node.group.log.lock_keys_max);
+    }
+  }
+  EXPECT_EQ(drawn.size(), 1000u);
 }
 
 // "No faults" and "all faults" are different runs, and so are their maps.

@@ -48,6 +48,8 @@ class SimulatedCluster final : private sim::Observer, private node::StepObserver
   void add_node(const SimulatedNode& node);
   // Its disk was lost, and whoever runs it makes another one. Requires that it is down and the disk empty.
   void make_disk_anew(NodeId node);
+  // What its next life begins with.
+  node::NodeOptions& options(NodeId node) { return replicas_.at(node).node.options; }
   // nullptr while it is down, and of what is no replica.
   [[nodiscard]] node::Driver* driver(NodeId node) const;
 

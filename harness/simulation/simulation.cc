@@ -135,6 +135,7 @@ void Simulation::add_nodes() {
           });
     };
   }
+  settings_.push_back(shape_.node);
   for (const NodeId id : voters_) {
     SimulatedNode node;
     node.id = id;
@@ -170,11 +171,20 @@ void Simulation::add_mischief() {
   options.writes = shape_.view_clients == 0 && shape_.backup_generations == 0;
   options.call_bytes_max = shape_.node.group.call_bytes_max;
   options.spare_histories = [this] { return spare_histories(); };
+  options.retune = [this](NodeId id) { return retune(id); };
   mischief_ =
       std::make_unique<ClusterMischief>(world(), options, [this](NodeId id) { return cluster_->driver(id); });
   oracles().forbid(kGarbageSession);
   world().boot(options.self);
   world().boot(options.powerless);
+}
+
+std::optional<std::string> Simulation::retune(NodeId id) {
+  node::NodeOptions& options = cluster_->options(id);
+  std::string changes = draw_other_settings(shape_, id, world().life(id), world().decisions(), options);
+  if (changes.empty()) return std::nullopt;
+  settings_.push_back(options);
+  return changes;
 }
 
 // Partitions that no client reads from where it likes. What a reader group has not read is kept, once there is such a group.
@@ -331,7 +341,8 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
     return oracles().complain("node-halted", "node " + std::to_string(node.value) + " stopped: " + stop.why);
   }
   if (is_for_lack_of_a_state(verdict)) lost_its_state(node);
-  if (stop.code == node::StopCode::damaged && !ledger_.lost(node)) {
+  const bool could_go_on = !ledger_.beyond_mending(node) && (voters_.size() > 1 || !ledger_.lost(node));
+  if (stop.code == node::StopCode::damaged && could_go_on) {
     return oracles().complain(
         "needless-stop",
         "node " + std::to_string(node.value) + " gives up a directory that it could go on with: " + stop.why);
@@ -342,10 +353,7 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
       stop.code == node::StopCode::no_directory || (!faults_->healed() && stop.code != node::StopCode::other);
   const bool is_heeded = is_advised && !belongs_elsewhere(disk) &&
                          world().decisions().below(key(Drawn::new_disk, node, 0), 4) > 0;
-  // A scratch has taken every file that says where a log begins. The third phase needs it back, and nobody has counted on it.
-  const bool is_needed =
-      rest_watch_ && is_for_lack_of_a_state(verdict) && ledger_.booked(node, sim::LossClass::much_content);
-  if (is_needed || (is_heeded && ledger_.grant({node, sim::LossClass::damage, sim::FaultKind::disk_wiped}))) {
+  if (is_heeded && ledger_.grant({node, sim::LossClass::damage, sim::FaultKind::disk_wiped})) {
     without_disk_.insert(node);
     order.disk.power = true;
   }
@@ -401,8 +409,9 @@ RunReport Simulation::run() {
   if (!over()) heal_and_settle();
   if (!over()) judge();
   // Only there does it show whether a node that nobody counted on has mended itself.
-  const bool was_scratched = world().counters()[sim::FaultKind::disk_scratch].fired > 0;
-  if (!over() && settled_ && (shape_.rests || (shape_.can_rest && was_scratched))) {
+  const bool lost_much =
+      std::ranges::count(ledger_.bookings(), sim::LossClass::much_content, &sim::Booking::loss) > 0;
+  if (!over() && settled_ && (shape_.rests || (shape_.can_rest && lost_much))) {
     rest();
     if (!over()) judge_replicas();
   }

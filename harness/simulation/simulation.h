@@ -132,6 +132,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   RpcMachineOptions rpc_machine(NodeId id);
   void add_nodes();
   void add_mischief();
+  std::optional<std::string> retune(NodeId id);
   std::vector<GroupId> spare_histories() const;
   // As many as the shape wants, or Cuts::requests.
   std::uint64_t capped(std::uint64_t requests) const;
@@ -216,6 +217,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   Traffic traffic_;                                       // outlives the hosts
   std::unique_ptr<SimulatedCluster> cluster_;
   Shape shape_;
+  std::vector<node::NodeOptions> settings_;  // that any node has had
   std::vector<NodeId> voters_;
   std::uint32_t partitions_ = 1;                 // from the start
   std::uint32_t total_ = 1;                      // with those that the operator creates

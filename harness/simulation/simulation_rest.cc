@@ -58,11 +58,13 @@ void Simulation::rest() {
 
 // False: the run is over, or waits for an operator.
 bool Simulation::come_to_rest() {
-  rest_watch_.emplace(shape_.node, shape_.rare_seed != 0);
-  std::size_t files = 0;
-  for (const NodeId id : core_) files = std::max(files, world().disk(id).files().size());
-  const io::Instant end =
-      world().time() + kRestMax * options_.scale + time_to_open(files, shape_.node.scrubber);
+  rest_watch_.emplace(settings_, shape_.rare_seed != 0);
+  io::Duration opening;
+  for (const NodeId id : core_) {
+    const std::size_t files = world().disk(id).files().size();
+    opening = std::max(opening, time_to_open(files, cluster_->options(id).scrubber));
+  }
+  const io::Instant end = world().time() + kRestMax * options_.scale + opening;
   while (true) {
     settled_ = false;
     wait(kRestLook);

@@ -57,6 +57,7 @@ constexpr Phrase kPhrases[] = {
     {"the manifest skips a group", kDamage},
     {"is missing", kDamage},  // a file, or the superblock that had given it back
     {"a record is", kDamage},
+    {"a size that no table has", kDamage},
 };
 
 struct Explanation {
@@ -78,6 +79,10 @@ constexpr Explanation kExplanations[] = {
     {FaultKind::disk_misdirect_write, kNoSnapshot, true},
     {FaultKind::disk_lost_write, kNoSnapshot, true},
     {FaultKind::disk_scratch, kNoSnapshot, true},
+    {FaultKind::disk_lost_file, kNoSnapshot, true},
+    {FaultKind::disk_lost_file, kDamage, true},
+    {FaultKind::disk_lost_file, kNoCopy, true},
+    {FaultKind::disk_lost_file, kNoDirectory, true},
     {FaultKind::disk_lost_write, kDamage, true},
     {FaultKind::disk_lost_write, kMisplaced, true},  // what lay there before was a record, too
     {FaultKind::disk_sync_error, kSync, false},
