@@ -75,6 +75,20 @@ TEST(Archive, FilesAboveTheLimitAreClosedAgain) {
   }
 }
 
+// Could readers of other files close the one that is to be verified, each time before it is, so that no round ever ends?
+TEST(Archive, AFileStaysOpenUntilItIsVerified) {
+  const History history = test_history(1, 2, 300);
+  Shelf shelf({}, {.files_open_max = 1});
+  for (std::size_t i = 0; i < 2; ++i) shelf.write(history, i, i + 1, small_blocks());
+  const FileName first{history.group, FileKind::segment, Index(1)};
+  ASSERT_FALSE(shelf.archive.verify(first, 0, shelf.queue));
+  shelf.settle();
+  ASSERT_TRUE(shelf.read(history.group, Index(2)).has_value());
+  EXPECT_TRUE(shelf.archive.verify(first, 0, shelf.queue));
+  shelf.settle();
+  EXPECT_EQ(shelf.disk.open_files(), 1u);
+}
+
 // Could a reader that begins at a transaction or at a time miss the first one, or be sent too far?
 TEST(Archive, FindsTransactionsAndTimes) {
   const History history = test_history(1, 100, 300);
