@@ -403,7 +403,7 @@ void Node::note_recovery(const journal::Recovered& recovered, Effects& out) cons
   if (recovered.misreads > 0) mark("journal.misread");
   if (recovered.unreadable > 0) mark("journal.unreadable");
   if (recovered.half_made_files > 0) mark("journal.half_made_file");
-  const journal::Geometry wanted{options_.journal.file_bytes, options_.journal.identity_sectors};
+  const journal::Geometry wanted = options_.journal.geometry();
   if (recovered.files[recovered.current].geometry != wanted) mark("journal.file_of_other_settings");
   if (recovered.last_life.value > 0 && recovered.current + 1 == recovered.files.size())
     mark("journal.no_file_ready");

@@ -35,8 +35,13 @@ std::vector<std::string> files_of(std::span<const DiskItem> items, bool fetchabl
   return {files.begin(), files.end()};
 }
 
-// Of a strike on many files: which share of them.
-constexpr std::array<std::uint32_t, 4> kFilesPermille{1000, 700, 400, 100};
+// Of a strike on many files: which share of them, in thousandths. Neutral: all.
+std::uint32_t share_of_files(Decisions& decisions, const ChoiceKey& key) {
+  constexpr std::array<std::uint32_t, 4> kShares{1000, 700, 400, 100};
+  return kShares[decisions.below(key, kShares.size())];
+}
+
+void add_clause(std::string& words, const std::string& clause) { words += (words.empty() ? "" : "; ") + clause; }
 
 // What such a strike does to one of them; by its name, so that it is the same whatever others there are.
 class FileDraws {
@@ -284,8 +289,7 @@ bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem
 void Faults::scratch(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
   if (disk_has_another_story(node)) return;
   Decisions& decisions = world_.decisions();
-  const std::uint32_t share = kFilesPermille[decisions.below(
-      {Choice::fault_target, place_of(program, 6), 0, strike}, kFilesPermille.size())];
+  const std::uint32_t share = share_of_files(decisions, {Choice::fault_target, place_of(program, 6), 0, strike});
   std::vector<DiskSector> rotten, unreadable;
   std::string where;
   for (const auto& [file, all] : fetchable_sectors(world_.disk(node), items_of(node))) {
@@ -294,8 +298,7 @@ void Faults::scratch(const FaultProgram& program, std::uint64_t strike, io::Node
     const std::span<const DiskSector> sectors = draws.stretch_of(all);
     const bool fails = draws.is_unreadable();
     std::ranges::copy(sectors, std::back_inserter(fails ? unreadable : rotten));
-    where += (where.empty() ? "" : "; ") + describe(sectors.front()) + " to " +
-             std::to_string(sectors.back().page) + (fails ? " unreadable" : " rotten");
+    add_clause(where, describe(sectors.front()) + " to " + std::to_string(sectors.back().page) + (fails ? " unreadable" : " rotten"));
   }
   if (where.empty()) return;
   if (!ledger_.grant({node, LossClass::much_content, program.kind}))
@@ -323,17 +326,18 @@ void Faults::lose_files(const FaultProgram& program, std::uint64_t strike, io::N
     return FileDraws(decisions, place_of(program, 7), strike, file);
   };
   if (fetchable) {
-    const std::uint32_t share = kFilesPermille[decisions.below(key(6), kFilesPermille.size())];
+    const std::uint32_t share = share_of_files(decisions, key(6));
     std::erase_if(files, [&](const std::string& file) { return !draws_for(file).is_struck(share); });
   } else if (!files.empty()) {
     files = {files[decisions.below(key(6), files.size())]};
   }
-  if (files.empty() || !ledger_.grant(booking)) return;
+  // Only now is it known what a power loss leaves: without a file to lose, that was all.
+  if (files.empty() || !ledger_.grant(booking)) return world_.counters().downgrade(program.kind);
   Disk& disk = world_.disk(node);
   std::string where;
   for (const std::string& file : files) {
     const auto remains = draws_for(file).remains(disk.durable_pages(file), fetchable);
-    where += (where.empty() ? "" : "; ") + file + fate_of(remains);
+    add_clause(where, file + fate_of(remains));
     disk.lose_file(file, remains);
   }
   world_.record_fault(program.kind, node, files.size(), where);

@@ -23,13 +23,8 @@ std::optional<std::string> leak_among(std::vector<std::string> open, std::size_t
 }  // namespace
 
 // A journal cannot give back the file in use, nor those that are ready or spare; a rare branch makes one more.
-RestWatch::RestWatch(std::span<const node::NodeOptions> settings, bool rare_branches)
-    : may_write_(rare_branches) {
-  for (const node::NodeOptions& options : settings) {
-    const journal::Options& journal = options.journal;
-    journal_bytes_kept_ = std::max(journal_bytes_kept_,
-                                   journal.file_bytes * (2 + journal.files_ahead + journal.spare_files_max));
-  }
+std::uint64_t RestWatch::bytes_kept_by(const journal::Options& journal) {
+  return journal.file_bytes * (2 + journal.files_ahead + journal.spare_files_max);
 }
 
 void RestWatch::on_step(const node::Node& node, const node::Effects& effects, io::Instant now) {

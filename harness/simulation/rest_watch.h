@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <span>
 #include <string>
 
 #include "node/node.h"
@@ -21,8 +20,13 @@ class RestWatch {
   // Longer than the pause between two rounds of mending, at the usual election timeout.
   static constexpr io::Duration kStill = io::seconds(4);
 
-  // `settings`: all that a node may have had. With rare branches armed, leaders step down for no reason, and that is written.
-  RestWatch(std::span<const node::NodeOptions> settings, bool rare_branches);
+  // What a journal with these options may keep, whatever its limit is.
+  static std::uint64_t bytes_kept_by(const journal::Options& journal);
+
+  // `journal_bytes_kept`: the most of that, by all options that a node may have had. With rare branches armed, leaders step down for no
+  // reason, and that is written.
+  RestWatch(std::uint64_t journal_bytes_kept, bool rare_branches)
+      : journal_bytes_kept_(journal_bytes_kept), may_write_(rare_branches) {}
 
   // Times are the world's.
   void on_step(const node::Node& node, const node::Effects& effects, io::Instant now);
@@ -38,7 +42,7 @@ class RestWatch {
     io::Instant wrote_at;
     io::Instant asked_at;
   };
-  std::uint64_t journal_bytes_kept_ = 0;  // whatever the limit is
+  std::uint64_t journal_bytes_kept_;
   bool may_write_;
   std::map<NodeId, Seen> nodes_;
 };

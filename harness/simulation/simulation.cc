@@ -135,7 +135,7 @@ void Simulation::add_nodes() {
           });
     };
   }
-  settings_.push_back(shape_.node);
+  journal_bytes_kept_ = RestWatch::bytes_kept_by(shape_.node.journal);
   for (const NodeId id : voters_) {
     SimulatedNode node;
     node.id = id;
@@ -183,7 +183,7 @@ std::optional<std::string> Simulation::retune(NodeId id) {
   node::NodeOptions& options = cluster_->options(id);
   std::string changes = draw_other_settings(shape_, id, world().life(id), world().decisions(), options);
   if (changes.empty()) return std::nullopt;
-  settings_.push_back(options);
+  journal_bytes_kept_ = std::max(journal_bytes_kept_, RestWatch::bytes_kept_by(options.journal));
   return changes;
 }
 

@@ -217,7 +217,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   Traffic traffic_;                                       // outlives the hosts
   std::unique_ptr<SimulatedCluster> cluster_;
   Shape shape_;
-  std::vector<node::NodeOptions> settings_;  // that any node has had
+  std::uint64_t journal_bytes_kept_ = 0;  // at most, by all options that a node has had
   std::vector<NodeId> voters_;
   std::uint32_t partitions_ = 1;                 // from the start
   std::uint32_t total_ = 1;                      // with those that the operator creates

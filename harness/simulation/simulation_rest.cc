@@ -58,7 +58,7 @@ void Simulation::rest() {
 
 // False: the run is over, or waits for an operator.
 bool Simulation::come_to_rest() {
-  rest_watch_.emplace(settings_, shape_.rare_seed != 0);
+  rest_watch_.emplace(journal_bytes_kept_, shape_.rare_seed != 0);
   io::Duration opening;
   for (const NodeId id : core_) {
     const std::size_t files = world().disk(id).files().size();

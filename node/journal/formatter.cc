@@ -134,7 +134,7 @@ void Formatter::advance(node::DiskQueue& out) {
     case Step::tables_synced:
       step_ = Step::journal;  // ends with a sync of the directory
       maker_ = std::make_unique<FileMaker>(node::DiskOwner::superblock, stamp_,
-                                           Geometry{options_.file_bytes, options_.identity_sectors}, 1);
+                                           options_.geometry(), 1);
       return maker_->start(out);
     case Step::journal: step_ = Step::superblock; return create(superblock_, out);
     case Step::superblock: step_ = Step::superblock_written; return write(superblock_, out);

@@ -11,7 +11,7 @@
 namespace reel::journal {
 
 std::optional<std::string> problem_with(const Options& options) {
-  const Geometry geometry{options.file_bytes, options.identity_sectors};
+  const Geometry geometry = options.geometry();
   if (!geometry.valid()) {
     return "journal files must have 256 KiB to 1 GiB in whole sectors of 4 KiB, with room for identities and "
            "bodies";
@@ -34,7 +34,7 @@ std::optional<std::string> problem_with(const Options& options) {
 }
 
 std::uint32_t payload_bytes_max(const Options& options) {
-  const Geometry geometry{options.file_bytes, options.identity_sectors};
+  const Geometry geometry = options.geometry();
   const std::uint64_t zone = geometry.body_end() - geometry.body_begin();
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(zone - kRecordHeaderBytes, kEntryBytesMax));
 }
@@ -408,7 +408,7 @@ void Journal::Impl::drop_files(node::DiskQueue& out) {
     REEL_ASSERT(file.reads == 0 && count < current_);
     file_bytes_ -= file.geometry.file_bytes;
     const bool fits =
-        file.geometry == Geometry{options_.file_bytes, options_.identity_sectors} && file.sequence > let_go_;
+        file.geometry == options_.geometry() && file.sequence > let_go_;
     if (fits && spares_.size() < options_.spare_files_max) {
       spares_.push_back(file);
       continue;
@@ -579,7 +579,7 @@ void Journal::Impl::ask_for_files(node::DiskQueue& out) {
   }
   const std::uint64_t next = files_.back().sequence + 1;
   if (spares_.empty()) {
-    const Geometry geometry{options_.file_bytes, options_.identity_sectors};
+    const Geometry geometry = options_.geometry();
     maker_.emplace(node::DiskOwner::journal, stamp_, geometry, next);
   } else {
     maker_.emplace(node::DiskOwner::journal, stamp_, spares_.back(), next);

@@ -63,6 +63,8 @@ struct Options {
   // Formatter only: pages of the tables beside the journal, four sectors each (node/journal/tables.h).
   std::uint32_t hard_state_pages = 128;  // of 166 groups
   std::uint32_t manifest_pages = 512;    // of some 55 groups with three voters
+
+  Geometry geometry() const { return {file_bytes, identity_sectors}; }  // of files made from now on
 };
 // One sentence if these options are out of bounds or do not fit each other.
 [[nodiscard]] std::optional<std::string> problem_with(const Options& options);

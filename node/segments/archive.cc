@@ -8,10 +8,6 @@
 namespace reel::segments {
 namespace {
 
-// In place of a time of use: it was opened to be verified. Readers ask again at once, but the scrubber at its own pace; they could close
-// its file every time.
-constexpr std::uint64_t kUsedNext = UINT64_MAX;
-
 using journal::kAttemptsMax;
 
 // For another node, which waits a round trip for each answer: as many blocks as an answer has room for.
@@ -463,7 +459,7 @@ std::expected<Archive::File*, Lack> Archive::locate(GroupId group, const Target&
 
 std::expected<void, Lack> Archive::make_ready(File& file, node::DiskQueue& out) {
   if (file.problem) return std::unexpected(Lack::damaged);
-  if (file.used != kUsedNext) file.used = ++clock_;
+  file.used = ++clock_;
   if (file.open == File::Open::ready) return {};
   if (file.open == File::Open::closed && file.requests == 0) {  // else it is being closed still
     close_idle(options_.files_open_max - 1, out);
@@ -491,7 +487,7 @@ void Archive::close_idle(std::size_t kept, node::DiskQueue& out) {
     File* oldest = nullptr;
     for (const FileName& name : open_) {
       File& file = files_.at(name);
-      const bool is_idle = file.wanted == 0 && file.requests == 0 && file.used != kUsedNext;
+      const bool is_idle = file.wanted == 0 && file.requests == 0 && !file.awaited;
       if (is_idle && (oldest == nullptr || file.used < oldest->used)) oldest = &file;
     }
     if (oldest == nullptr) return;
@@ -689,9 +685,8 @@ bool Archive::verify(const FileName& name, std::uint32_t block, node::DiskQueue&
   File& file = it->second;
   const std::uint32_t blocks = file.seal.summary.blocks;
   const auto ready = make_ready(file, out);
-  const bool comes_again = !ready && ready.error() == Lack::pending;
-  file.used = comes_again ? kUsedNext : ++clock_;
-  if (!ready) return !comes_again;
+  file.awaited = !ready && ready.error() == Lack::pending;
+  if (!ready) return !file.awaited;
   if (block > blocks || file.damages.contains(block)) return true;
   if (block < blocks) {
     want(file, {name, block, Form::verified}, out);

@@ -36,7 +36,7 @@ struct ArchiveOptions {
   REEL_KNOB(std::uint64_t, cache_bytes, 32u << 20, 1u << 12, 1u << 20)
   REEL_KNOB(std::uint32_t, read_ahead, 2, 0, 4)            // blocks, for whoever reads on in a file
   REEL_KNOB(std::uint32_t, reads_in_flight_max, 16, 1, 8)  // of blocks; at least 1
-  // At least 1. More only if all of them were read from at once, and until one is opened or verified.
+  // At least 1. More only if all of them were read from at once, or the scrubber waits for one; and until one is opened or verified.
   REEL_KNOB(std::uint32_t, files_open_max, 64, 1, 8)
 };
 
@@ -191,6 +191,8 @@ class Archive {
     Seal seal;
     io::FileId handle;
     std::uint64_t used = 0;
+    // It is opened to be verified. Readers ask again at once, but the scrubber at its own pace: they could close its file every time.
+    bool awaited = false;
     std::uint32_t wanted = 0;    // blocks
     std::uint32_t requests = 0;  // in flight
     std::uint32_t attempts = 0;  // to open it and to read its index, that failed
