@@ -69,7 +69,7 @@ reel_test(simulated_ports_test conformance/disk_conformance_test.cc conformance/
 # For users' own tests.
 add_library(reel_testing STATIC testing/cluster.cc)
 target_link_libraries(reel_testing PUBLIC reel_simulation)
-reel_test(harness_scenarios_test scenarios/damaged_history_test.cc scenarios/elections_test.cc
+reel_test(harness_scenarios_test scenarios/clocks_test.cc scenarios/damaged_history_test.cc scenarios/elections_test.cc
                                  scenarios/failing_disks_test.cc scenarios/history_test.cc
                                  scenarios/incomplete_history_test.cc
                                  scenarios/reads_and_disks_test.cc scenarios/replication_test.cc

@@ -48,6 +48,7 @@ class FeedOracle {
   // Ids come as 0, 1, 2, …, or from `first` on; what is known (from another node) need not be told again, and changes nothing.
   void began(TxnId first) { first_ = first; }
   bool knows(TxnId id) const { return id - first_ < log_.size(); }
+  std::uint64_t time_of(TxnId id) const { return log_.at(id - first_).time; }  // requires knows()
   void applied(TxnId id, const Shown& transaction);
   // The reader starts, or starts again, at `from`.
   void opened(Reader reader, TxnId from, const Wanted& wanted);

@@ -409,6 +409,8 @@ struct NodeHealth {
   DiskCondition disk{};
   DiskWaits waits;
   LastStop last_stop;
+  io::Duration
+      clock_ahead{};  // its wall clock against most others', negative if behind; 0: near enough (quorum_clock.h)
   bool operator==(const NodeHealth&) const = default;
 };
 

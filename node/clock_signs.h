@@ -1,6 +1,6 @@
 // What a node's two clocks show when they are held against each other: the wall clock was put, one of them runs at another
-// rate, or both stand still. Nothing that a node decides rests on the wall clock's being right (commit times only rise, whatever
-// it says), so these are signs for people and campaigns (node/signs.h), read only when somebody listens.
+// rate, or both stand still. Nothing that a node decides rests on its own wall clock's being right (quorum_clock.h),
+// so these are signs for people and campaigns (node/signs.h), read only when somebody listens.
 #pragma once
 
 #include <cstdint>

@@ -110,7 +110,7 @@ class Findings;
 
 // What a group shares with its node for the time of one step.
 struct Context {
-  io::Now now;
+  io::Now now;  // `wall` is borne out by other nodes' clocks (quorum_clock.h)
   Effects& out;
   journal::Journal& journal;
   journal::HardStateTable& hard_states;

@@ -44,10 +44,10 @@ Index Group::last_before(TxnId mark, const Context& context) const {
   return newest.begin.next_id < newest.end.next_id ? newest.end.entry.index : Index();
 }
 
-// What is in it is so old that no follower lacks it but one that was away.
+// What is in it is so old that no follower lacks it but one that was away. Or the log's time is ahead, perhaps by years, and tells nothing.
 bool Group::is_settled(const segments::Summary& snapshot, const Context& context) const {
   const std::int64_t age_ns = context.now.wall.ns - static_cast<std::int64_t>(snapshot.end.time);
-  return age_ns > (options_.election_timeout * 4).ns;
+  return std::abs(age_ns) > (options_.election_timeout * 4).ns;
 }
 
 // Where the state is to be saved next on the way there; nullopt: nowhere, or what comes there is not here yet.

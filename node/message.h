@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "io/ports/time.h"
 #include "node/types.h"
 
 namespace reel {
@@ -158,12 +159,16 @@ using PeerBody =
     std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, TimeoutNow, FetchRequest, FetchReply,
                  SnapshotOffer, ArchiveRequest, ArchiveReply, TermRequest, TermReply, Reminder>;
 
+inline constexpr io::WallTime kWallMax{std::int64_t{1} << 62};  // in the year 2116
+
 struct PeerMessage {
   GroupId group;
   Term term;  // the sender's current term; for pre-votes the term it would campaign in
   Incarnation
       incarnation;  // of the sender's life: what an earlier life acknowledged is void (recovery.md §4.6)
   PeerBody body;
+  io::WallTime
+      wall{};  // the sender's clock when this left, in (0, kWallMax] (quorum_clock.h); 0: its release does not tell
   bool operator==(const PeerMessage&) const = default;
 };
 

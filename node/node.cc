@@ -68,7 +68,8 @@ Context Node::context(const io::Now& now, Effects& out) {
   std::optional<GroupId> pinned;
   if (journal_->is_pressed(options_.journal_bytes_max)) pinned = journal_->pinned_by();
   const cluster::ClusterState* cluster = groups_.empty() ? nullptr : &groups_.front()->coordinator()->state();
-  return Context{now,    out,          *journal_, *hard_states_, *manifest_, *archive_, cluster, compactions_,
+  const io::Now agreed{now.monotonic, clock_.time(now), now.wall_error};
+  return Context{agreed, out,          *journal_, *hard_states_, *manifest_, *archive_, cluster, compactions_,
                  pinned, lacks_space_, patience_, pace_,         findings_,  stamp_,    seed_};
 }
 
@@ -89,6 +90,7 @@ void Node::step(const io::Now& now, const Event& event, Effects& out) {
     on_disk(done->result, now, out);
   } else if (const auto* received = std::get_if<ReceivedParcel>(&event)) {
     if (serving_) {
+      hear_time(*received, now);
       Context shared = context(now, out);
       on_batch(*received, shared);
     }
@@ -110,9 +112,27 @@ void Node::step(const io::Now& now, const Event& event, Effects& out) {
   if (more_may_come &&
       !REEL_BUGGIFY(options_.rare, "node.looks_at_each_call", static_cast<std::uint64_t>(now.monotonic.ns))) {
     out.wake_at = now.monotonic;
-    return;
+  } else {
+    settle(now, out);
   }
-  settle(now, out);
+  tell_time(now, out);
+}
+
+void Node::hear_time(const ReceivedParcel& received, const io::Now& now) {
+  if (!received.parcel.is<PeerBatch>() || groups_.empty()) return;
+  const std::vector<PeerMessage>& messages = received.parcel.get<PeerBatch>().messages;
+  const raft::Configuration& cluster = groups_.front()->core().configuration();
+  if (!messages.empty() && cluster.is_voter(received.from))
+    clock_.hear(received.from, messages.back().wall, now.monotonic, cluster.voters.size());
+}
+
+void Node::tell_time(const io::Now& now, Effects& out) {
+  for (Send& send : out.sends) {
+    for (PeerMessage& message : send.batch.messages) message.wall = QuorumClock::reading_of(now);
+  }
+  const bool was_right = std::exchange(clock_ahead_, clock_.ahead(now)).ns == 0;
+  if (was_right && clock_ahead_.ns != 0 && out.wants_notes)
+    out.notes.push_back(NoteMark{"node.wall_clock_outvoted"});
 }
 
 // ---- boot ---------------------------------------------------------------------------------------------------------
@@ -874,7 +894,7 @@ StatusResult Node::status() const {
   status.damaged = damaged_places();
   DiskReport disk = disk_report();
   status.disk = std::move(disk.text);
-  status.health = {disk.condition, patience_.waits(), options_.last_stop};
+  status.health = {disk.condition, patience_.waits(), options_.last_stop, clock_ahead_};
   status.verified_bytes = scrubber_.bytes();
   status.verified_rounds = scrubber_.rounds();
   if (journal_) {

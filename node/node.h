@@ -31,6 +31,7 @@
 #include "node/knob.h"
 #include "node/leader_balance.h"
 #include "node/peer_lives.h"
+#include "node/quorum_clock.h"
 #include "node/rare.h"
 #include "node/scrubber.h"
 #include "node/segments/archive.h"
@@ -138,6 +139,8 @@ class Node {
  private:
   void on_boot(const Boot& boot, Effects& out);
   void on_order(const Event& event);
+  void hear_time(const ReceivedParcel& received, const io::Now& now);
+  void tell_time(const io::Now& now, Effects& out);
   void on_connection(const Event& event, const io::Now& now, Effects& out);
   void on_disk(const io::DiskResult& result, const io::Now& now, Effects& out);
   void on_archive(const io::DiskResult& result, const io::Now& now, Effects& out);
@@ -214,8 +217,10 @@ class Node {
   };
   std::map<GroupId, Trim>
       trims_;  // the last mark of each partition that lay in its log, while this node leads the cluster
-  ClockSigns clocks_;  // looked at only when somebody listens
-  Lsn marked_;         // durable() when the mark's delay began
+  QuorumClock clock_;
+  io::Duration clock_ahead_;  // at the last step
+  ClockSigns clocks_;         // looked at only when somebody listens
+  Lsn marked_;                // durable() when the mark's delay began
   io::Instant mark_at_ = io::kNever;
   io::Instant manifest_at_ = io::kNever;
   bool lacks_space_ = false;           // as every group knows

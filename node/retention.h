@@ -5,7 +5,7 @@
 //
 // A partition's oldest segment is to go when one of these holds
 // - without it there is still as much history as `bytes_max`: what is kept is that, and less than a segment more;
-// - its last transaction is older than `age_max`, by the leader's wall clock, as early as that may be;
+// - its last transaction is older than `age_max`, by the time that most nodes' clocks bear out (quorum_clock.h), as early as that may be;
 // - all of it precedes `before`, or was read by all reader groups, if `once_read` says so;
 // and no reader group has any of it left to read. Whatever the limits say, a node keeps
 // - what its own log still holds: that begins behind a snapshot, and recovery needs nothing before it;

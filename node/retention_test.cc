@@ -256,6 +256,18 @@ TEST_F(QuietRetentionTest, SoItDoesWhereNothingFollows) {
   EXPECT_EQ(status().last, last);  // once is enough
 }
 
+TEST_F(QuietRetentionTest, AnOperatorsMarkDoesNotWaitForALogWhoseTimeIsAhead) {
+  // All clocks were a year ahead once: what was to go at once would stay until the saved state looks old enough.
+  ASSERT_NE(ask<PartitionsResult>(CreatePartitionsCall{2}), nullptr);
+  ASSERT_TRUE(alone.until([&] { return alone.leads(2); })) << alone.halted;
+  group = GroupId(2);
+  alone.clock_ahead = io::seconds(365 * 86'400);
+  append(3);
+  alone.clock_ahead = {};
+  limit({0, {}, false, TxnId(3)});
+  EXPECT_TRUE(begins_with(TxnId(3))) << alone.halted << status().first_kept.value;
+}
+
 TEST_F(QuietRetentionTest, NothingIsPackedForLimitsThatAreFarAway) {
   // A segment for every few transactions would cost more than it brings.
   append(5);

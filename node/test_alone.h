@@ -80,7 +80,7 @@ class Alone {
     }
     ++alarms_;
     now_.monotonic = std::max(now_.monotonic, wake_);
-    now_.wall.ns = 1'000'000 + now_.monotonic.ns;
+    now_.wall.ns = 1'000'000 + now_.monotonic.ns + clock_ahead.ns;
     step(Tick{});
   }
   // False: it did not come to that.
@@ -116,6 +116,7 @@ class Alone {
   io::Instant time() const { return now_.monotonic; }
 
   journal::TestDisk disk;
+  io::Duration clock_ahead;  // of the wall, from the next alarm on
   std::string halted;
   StopCode halted_by{};
   std::set<std::string> marks;

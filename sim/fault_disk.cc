@@ -41,7 +41,9 @@ std::uint32_t share_of_files(Decisions& decisions, const ChoiceKey& key) {
   return kShares[decisions.below(key, kShares.size())];
 }
 
-void add_clause(std::string& words, const std::string& clause) { words += (words.empty() ? "" : "; ") + clause; }
+void add_clause(std::string& words, const std::string& clause) {
+  words += (words.empty() ? "" : "; ") + clause;
+}
 
 // What such a strike does to one of them; by its name, so that it is the same whatever others there are.
 class FileDraws {
@@ -289,7 +291,8 @@ bool Faults::damage(const FaultProgram& program, io::NodeId node, const DiskItem
 void Faults::scratch(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
   if (disk_has_another_story(node)) return;
   Decisions& decisions = world_.decisions();
-  const std::uint32_t share = share_of_files(decisions, {Choice::fault_target, place_of(program, 6), 0, strike});
+  const std::uint32_t share =
+      share_of_files(decisions, {Choice::fault_target, place_of(program, 6), 0, strike});
   std::vector<DiskSector> rotten, unreadable;
   std::string where;
   for (const auto& [file, all] : fetchable_sectors(world_.disk(node), items_of(node))) {
@@ -298,7 +301,8 @@ void Faults::scratch(const FaultProgram& program, std::uint64_t strike, io::Node
     const std::span<const DiskSector> sectors = draws.stretch_of(all);
     const bool fails = draws.is_unreadable();
     std::ranges::copy(sectors, std::back_inserter(fails ? unreadable : rotten));
-    add_clause(where, describe(sectors.front()) + " to " + std::to_string(sectors.back().page) + (fails ? " unreadable" : " rotten"));
+    add_clause(where, describe(sectors.front()) + " to " + std::to_string(sectors.back().page) +
+                          (fails ? " unreadable" : " rotten"));
   }
   if (where.empty()) return;
   if (!ledger_.grant({node, LossClass::much_content, program.kind}))

@@ -76,6 +76,7 @@ class PlanDraw {
 
  private:
   std::uint64_t phase() const { return static_cast<std::uint64_t>((options_.end - options_.start).ns); }
+  io::Duration clock_error(FaultKind kind, std::uint32_t number, std::uint32_t field);
   void fill_rate(FaultProgram& program, std::uint32_t number);
   void fill_cut(FaultProgram& program, std::uint32_t number);
   void fill_strikes(FaultProgram& program, std::uint32_t number);
@@ -140,6 +141,12 @@ constexpr AtSites kAtSites[] = {
     {Sites::marks, FaultKind::disk_scratch, 100},
     {Sites::marks, FaultKind::disk_lost_file, 100},
 };
+
+// Milliseconds as often as minutes. One in three is a wrong time zone, day or year: longer than sessions last and history is kept.
+io::Duration PlanDraw::clock_error(FaultKind kind, std::uint32_t number, std::uint32_t field) {
+  const bool is_far = range(kind, number, 14, 0, 2) == 2;
+  return span_of((5 * kMs) << (is_far ? range(kind, number, 15, 20, 33) : range(kind, number, field, 0, 18)));
+}
 
 std::uint32_t PlanDraw::programs_of(FaultKind kind) {
   if (is_cut(kind)) return static_cast<std::uint32_t>(range(kind, 0, 1, 1, 3)) * options_.intensity;
@@ -247,9 +254,8 @@ void PlanDraw::fill_strikes(FaultProgram& program, std::uint32_t number) {
       lasting(50, 3000);
       break;
     case FaultKind::clock_step:
-      // Milliseconds as often as minutes: an hour of a wrong time zone is no worse to whoever bears these.
       between(16, 3);
-      program.length = span_of((5 * kMs) << range(program.kind, number, 8, 0, 18));
+      program.length = clock_error(program.kind, number, 8);
       break;
     case FaultKind::clock_freeze:
       between(16, 4);
@@ -393,8 +399,7 @@ void PlanDraw::fill(FaultProgram& program, std::uint32_t number) {
     interval(program, number, phase() / 8, phase());
     one_target(program, number);
     program.backward = coin(program.kind, number, 7, 0);
-    if (program.kind == FaultKind::clock_offset)
-      program.mean = span_of((5 * kMs) << range(program.kind, number, 9, 0, 18));
+    if (program.kind == FaultKind::clock_offset) program.mean = clock_error(program.kind, number, 9);
     if (program.kind == FaultKind::clock_drift)
       program.count = static_cast<std::uint32_t>(range(program.kind, number, 9, 50, 500));
     if (program.kind == FaultKind::clock_wild)

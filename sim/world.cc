@@ -343,7 +343,7 @@ void World::set_clock_rate(io::NodeId id, std::int64_t ppb) {
 }
 
 void World::put_wall_clock(io::NodeId id, std::int64_t wrong_by_ns) {
-  machine(id).clock.wall_wrong_ns = wrong_by_ns;
+  machine(id).clock.wall_wrong_ns = std::clamp(wrong_by_ns, -kWallWrongMax.ns, kWallWrongMax.ns);
 }
 std::int64_t World::wall_clock_wrong_by(io::NodeId id) const { return machine(id).clock.wall_wrong_ns; }
 bool World::clocks_frozen(io::NodeId id) const { return now_ < machine(id).clock.frozen_until; }

@@ -145,6 +145,8 @@ class World {
   // Clocks of a machine go wrong; a process cannot be told, it can only look.
   void set_clock_rate(io::NodeId id,
                       std::int64_t ppb);  // of the monotonic one, beside the drift that it has anyway
+  static constexpr io::Duration kWallWrongMax =
+      io::seconds(std::int64_t{100} * 365 * 86'400);  // more is cut to this
   void put_wall_clock(io::NodeId id, std::int64_t wrong_by_ns);
   std::int64_t wall_clock_wrong_by(io::NodeId id) const;
   void freeze_clocks(io::NodeId id, io::Instant until);  // no timer of it fires before

@@ -34,6 +34,7 @@ nlohmann::ordered_json json_of(const std::map<NodeId, StatusResult>& results, co
                               {"disk_condition", name_of(status.health.disk)},
                               {"disk_wait_median_us", status.health.waits.median.ns / 1000},
                               {"disk_wait_p999_us", status.health.waits.p999.ns / 1000},
+                              {"clock_ahead_s", status.health.clock_ahead.ns / 1'000'000'000},
                               {"journal_bytes", status.journal_bytes},
                               {"journal_files", status.journal_files},
                               {"syncs", status.syncs},
@@ -143,6 +144,17 @@ void print_stops(const std::map<NodeId, StatusResult>& results) {
   }
 }
 
+void print_clocks(const std::map<NodeId, StatusResult>& results) {
+  bool first = true;
+  for (const auto& [node, status] : results) {
+    const std::int64_t seconds = status.health.clock_ahead.ns / 1'000'000'000;
+    if (seconds == 0) continue;
+    if (std::exchange(first, false))
+      fmt::print("\nwall clocks that most others do not bear out, and that their nodes do not go by:\n");
+    fmt::print("{:>4}  {} s {}\n", node.value, std::abs(seconds), seconds > 0 ? "ahead" : "behind");
+  }
+}
+
 void print_forced(const std::map<NodeId, StatusResult>& results) {
   std::uint32_t latest = 0;
   for (const auto& [node, status] : results) latest = std::max(latest, status.forced_at_s);
@@ -191,6 +203,7 @@ Exit status(const StatusFlags& flags) {
     print_findings(results);
     print_needs(results);
     print_stops(results);
+    print_clocks(results);
     print_forced(results);
   }
   return results.empty() ? Exit::finding : Exit::ok;

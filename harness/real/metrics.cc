@@ -89,13 +89,23 @@ std::string disk_waits(const Statuses& statuses) {
   return text;
 }
 
+std::string clocks(const Statuses& statuses) {
+  std::string text = head_of("reel_clock_ahead_seconds", "gauge",
+                             "the node's wall clock against most others'; 0 within ten seconds");
+  for (const auto& [node, status] : statuses) {
+    text += fmt::format("reel_clock_ahead_seconds{{node=\"{}\"}} {}\n", node.value,
+                        status.health.clock_ahead.ns / 1'000'000'000);
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string metrics_of(const Statuses& statuses, const std::vector<NodeId>& silent) {
   std::string text = head_of("reel_up", "gauge", "1: the node answers");
   for (const auto& [node, status] : statuses) text += fmt::format("reel_up{{node=\"{}\"}} 1\n", node.value);
   for (const NodeId node : silent) text += fmt::format("reel_up{{node=\"{}\"}} 0\n", node.value);
-  text += disk_conditions(statuses) + disk_waits(statuses);
+  text += disk_conditions(statuses) + disk_waits(statuses) + clocks(statuses);
   for (const NodeMetric& metric : kOfNodes) {
     text += head_of(metric.name, metric.type, metric.help);
     for (const auto& [node, status] : statuses)

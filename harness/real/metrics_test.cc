@@ -20,8 +20,10 @@ std::map<NodeId, StatusResult> two_nodes() {
     group.role = node == 1 ? Role::leader : Role::follower;
     group.commit = group.applied = Index(node == 1 ? 70 : 60);
   }
-  statuses[NodeId(2)].health = {
-      DiskCondition::full, {io::milliseconds(2), io::milliseconds(70)}, {"a sync failed", 9}};
+  statuses[NodeId(2)].health = {DiskCondition::full,
+                                {io::milliseconds(2), io::milliseconds(70)},
+                                {"a sync failed", 9},
+                                io::seconds(-40)};
   return statuses;
 }
 
@@ -35,7 +37,7 @@ TEST(Metrics, SayWhatStatusSays) {
         "reel_disk_condition{node=\"1\",condition=\"unknown\"} 1",
         "reel_disk_wait_seconds{node=\"2\",quantile=\"0.999\"} 0.070000",
         "reel_last_stop_timestamp_seconds{node=\"2\"} 9", "reel_leads{node=\"1\",partition=\"0\"} 1",
-        "reel_lag_entries{node=\"2\",partition=\"0\"} 10"}) {
+        "reel_clock_ahead_seconds{node=\"2\"} -40", "reel_lag_entries{node=\"2\",partition=\"0\"} 10"}) {
     EXPECT_NE(text.find("\n" + std::string(line) + "\n"), std::string::npos) << line << "\n" << text;
   }
 }

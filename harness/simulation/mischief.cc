@@ -108,11 +108,12 @@ void ClusterMischief::order(const ClientCall& body) {
 // Somebody needs space at once, what lies in logs too, and thinks better of it. An order that meets no leader is lost.
 bool ClusterMischief::truncate(io::Duration length) {
   constexpr HistoryLimits kNearlyNothing{1, io::milliseconds(1)};
+  constexpr HistoryLimits kAnHour{0, io::seconds(3600)};
   if (!options_.spare_histories) return false;
   const std::vector<GroupId> groups = options_.spare_histories();
   if (groups.empty()) return false;
-  limit_history(groups, kNearlyNothing);
-  world_.after(length, [this, groups] { limit_history(groups, {}); });
+  limit_history(groups, options_.keeps_an_hour ? kAnHour : kNearlyNothing);
+  if (!options_.keeps_an_hour) world_.after(length, [this, groups] { limit_history(groups, {}); });
   return true;
 }
 

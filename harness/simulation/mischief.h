@@ -8,7 +8,8 @@
 // load.hot_key     appends that all change one key, as of a view that has seen nothing of each other
 // admin.transfer   an order to hand over leadership, to whoever
 // admin.snapshot   a node is told to pack and save all that is committed, however little it is
-// admin.truncate   nearly no history may be kept, for a while, of the partitions whose readers can bear that
+// admin.truncate   nearly no history may be kept, for a while, of the partitions whose readers can bear that; or an hour
+//                  of it for good, which is all unless clocks are wrong
 // admin.pause      a partition is to commit nothing for a moment, as if a backup looked for one
 // node.memory      queues and caches of a process get a few KiB
 // node.upgrade     a file is of a later version, which was taken back (later_version.h)
@@ -37,6 +38,7 @@ struct MischiefOptions {
   std::uint32_t call_bytes_max = kAppendCallBytesMax;  // nodes refuse more (GroupOptions)
   // Partitions whose history nobody needs now. Not given: there are none.
   std::function<std::vector<GroupId>()> spare_histories{};
+  bool keeps_an_hour = false;  // of them, and not nearly nothing
   // As sim::Mischief::retune. Not given: settings stay.
   std::function<std::optional<std::string>(io::NodeId)> retune{};
 };

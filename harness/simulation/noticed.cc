@@ -159,11 +159,13 @@ constexpr NoticeRule kRules[] = {
 
     {FaultKind::clock_offset, "node.wall_clock_stepped"},
     {FaultKind::clock_offset, "group.wall_clock_behind_the_log", kNamesItsCause},
+    {FaultKind::clock_offset, "node.wall_clock_outvoted"},
     {FaultKind::clock_drift, "node.clocks_drift_apart", kNamesItsCause},
     {FaultKind::clock_wild, "node.clocks_drift_apart", kNamesItsCause},
     {FaultKind::clock_wild, "node.wall_clock_stepped"},
     {FaultKind::clock_step, "node.wall_clock_stepped"},
     {FaultKind::clock_step, "group.wall_clock_behind_the_log", kNamesItsCause},
+    {FaultKind::clock_step, "node.wall_clock_outvoted"},
     {FaultKind::clock_freeze, "node.clocks_stand_still"},
     {FaultKind::clock_freeze, "group.timer_late"},
 

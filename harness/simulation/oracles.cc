@@ -62,7 +62,8 @@ struct Saved {
 
 Oracles::Oracles(std::vector<NodeId> voters, const OracleOptions& options,
                  std::function<void(std::string_view)> marked)
-    : consensus_(std::move(voters)),
+    : times_(voters),
+      consensus_(std::move(voters)),
       logs_(options.partitions),
       locks_(options.partitions, model::LockOracle(options.lock_keys_max)),
       has_bank_(options.bank),
@@ -77,6 +78,7 @@ void Oracles::on_step(const node::Node& node, const io::Now& now, const node::Ev
                       const node::Effects& effects) {
   if (violation_) return;
   const NodeId id = node.stamp().node;
+  on_event(node, now, event);
   for (const node::Note& note : effects.notes) on_note(id, node.stamp().incarnation, note);
   if (backups_) keep_for_backups(node, effects);
   if (const auto* done = std::get_if<node::DiskDone>(&event))
@@ -96,10 +98,22 @@ void Oracles::on_step(const node::Node& node, const io::Now& now, const node::Ev
   }
 }
 
+void Oracles::on_event(const node::Node& node, const io::Now& now, const node::Event& event) {
+  times_.read_clocks(node.stamp().node, now);
+  if (const auto* received = std::get_if<node::ReceivedParcel>(&event)) {
+    if (node.ready() && received->parcel.is<PeerBatch>()) times_.heard(node.stamp().node, received->from);
+  } else if (const auto* request = std::get_if<node::Request>(&event)) {
+    const io::Parcel& call = request->body;
+    if (call.is<ClientCall>() && std::holds_alternative<RestoreCall>(call.get<ClientCall>())) excuse_times();
+  }
+}
+
 void Oracles::on_note(NodeId node, Incarnation life, const node::Note& note) {
   if (const auto* mark = std::get_if<node::NoteMark>(&note)) return marked_(mark->name);
   if (const auto* booted = std::get_if<node::NoteBooted>(&note)) log_of(booted->group).restarted(node);
   take(consensus_.observe(node, life, note));
+  if (const auto* role = std::get_if<node::NoteRole>(&note); role != nullptr && role->role == Role::leader)
+    times_.elected(node, role->group, role->term);
   if (const auto* restored = std::get_if<node::NoteRestored>(&note))
     take(log_of(restored->group).restored(node, restored->next));
   if (const auto* applied = std::get_if<node::NoteApplied>(&note)) on_applied(node, *applied);
@@ -110,6 +124,7 @@ void Oracles::on_applied(NodeId node, const node::NoteApplied& applied) {
   if (applied.identity.kind != EntryKind::transactions) return;
   model::LogOracle& log = log_of(applied.group);
   if (applied.payload.size() == log::kEntryHeaderBytes) return on_base(node, applied);
+  const bool is_new = applied.next > TxnId() && !feeds_of(applied.group).knows(TxnId(applied.next.value - 1));
   const bool readable =
       log::for_each_transaction(applied.payload.span(), TxnId(0), [&](const log::Transaction& transaction) {
         take(log.applied(node, transaction.id, model_of(transaction)));
@@ -130,6 +145,9 @@ void Oracles::on_applied(NodeId node, const node::NoteApplied& applied) {
         }
       });
   if (!readable) complain("entry-format", "an applied entry cannot be parsed");
+  if (!readable || !is_new) return;
+  const std::uint64_t time = feeds_of(applied.group).time_of(TxnId(applied.next.value - 1));
+  take(times_.committed(applied.group, applied.identity.term, time));
 }
 
 // Of which the lock and feed oracles hear from the first node alone.
@@ -149,6 +167,9 @@ void Oracles::on_commands(const node::NoteApplied& applied) {
   const auto commands = cluster::decode(applied.payload.span());
   if (!commands) return complain("entry-format", "applied commands cannot be parsed");
   for (const cluster::Command& command : *commands) {
+    if (const auto* limit = std::get_if<cluster::LimitHistory>(&command))
+      times_.limited(limit->group, limit->limits);
+    if (const auto* raised = std::get_if<cluster::RaiseLowWater>(&command)) on_low_water(*raised);
     const bool was_there = cluster_.find(kReaderGroup) != nullptr;
     REEL_CHECK(cluster_.apply(cluster::encode({&command, 1})).has_value());
     const cluster::ReaderGroup* readers = cluster_.find(kReaderGroup);
@@ -158,6 +179,13 @@ void Oracles::on_commands(const node::NoteApplied& applied) {
     for (GroupId group(1); group.value <= cluster_.partitions(); ++group)
       take(reader_group_.began(group, readers->find(group)->epoch, cluster_.low_water(group)));
   }
+}
+
+// What came before a base was never here.
+void Oracles::on_low_water(const cluster::RaiseLowWater& raised) {
+  const TxnId last(raised.next.value - 1);
+  if (raised.group.value > feeds_.size() || !feeds_of(raised.group).knows(last)) return;
+  take(times_.dropped(raised.group, raised.next, feeds_of(raised.group).time_of(last)));
 }
 
 void Oracles::keep_for_backups(const node::Node& node, const node::Effects& effects) {
@@ -202,6 +230,7 @@ void Oracles::answered(const QueryCall& asked, TxnId before, const QueryResult& 
 void Oracles::crashed(NodeId node) {
   consensus_.crashed(node);
   retries_.crashed(node);
+  times_.crashed(node);
 }
 
 void Oracles::session_opened(GroupId group, SessionId session, bool ordered) {

@@ -20,6 +20,7 @@
 #include "model/reader_group_oracle.h"
 #include "model/retry_oracle.h"
 #include "model/state_machine_oracle.h"
+#include "model/time_oracle.h"
 #include "node/cluster/cluster_state.h"
 #include "node/driver.h"
 
@@ -50,6 +51,8 @@ class Oracles final : public node::StepObserver {
                const node::Effects& effects) override;
   void crashed(NodeId node);
   void forgot(NodeId node) { consensus_.forgot(node); }
+  // A node is of a release that does not tell its peers the time.
+  void excuse_times() { times_.excuse_times(); }
   // Nothing of this session may ever commit: its calls are none.
   void forbid(SessionId session) { forbidden_ = session; }
 
@@ -111,6 +114,8 @@ class Oracles final : public node::StepObserver {
     if (violation && !violation_) [[unlikely]]
       violation_ = std::move(violation);
   }
+  void on_event(const node::Node& node, const io::Now& now, const node::Event& event);
+  void on_low_water(const cluster::RaiseLowWater& raised);
   void on_note(NodeId node, Incarnation life, const node::Note& note);
   void on_applied(NodeId node, const node::NoteApplied& applied);
   void on_base(NodeId node, const node::NoteApplied& applied);
@@ -122,6 +127,7 @@ class Oracles final : public node::StepObserver {
   model::LockOracle& locks_of(GroupId group) { return locks_[group.value - 1]; }
   model::FeedOracle& feeds_of(GroupId group) { return feeds_[group.value - 1]; }
 
+  model::TimeOracle times_;
   model::ConsensusOracle consensus_;
   model::RetryOracle retries_;
   std::vector<model::LogOracle> logs_;    // by partition

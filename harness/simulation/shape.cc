@@ -574,6 +574,8 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   shape.nodes =
       options.nodes ? *options.nodes : static_cast<std::uint32_t>(draw.pick(Place::nodes, kWeights));
   draw_node(draw, shape.node);
+  // Only workloads that draw one bear the end of a session by age; and where most clocks leap, the log's time does, by years.
+  shape.node.group.log.sessions.session_expiry = UINT64_MAX;
   draw_journal(draw, shape.node);
   const bool appends = options.workload == Workload::mixed || options.workload == Workload::append ||
                        options.workload == Workload::feed || options.workload == Workload::groups ||

@@ -114,6 +114,7 @@ RpcMachineOptions Simulation::rpc_machine(NodeId id) {
   machine.streams.reached = [this](std::string_view mark) { reached(mark); };
   // Between replicas everything that matters is under a checksum of theirs; a client's calls are not, but for their data.
   if (!machine.serves) return machine;
+  if (machine.versions.newest < wire::kTellsTime) oracles().excuse_times();
   machine.streams.damages = [this, id](NodeId peer, std::uint32_t drawn) {
     if (peer.value > voters_.size()) return false;
     const std::uint32_t from = world().index_of(peer);
@@ -171,6 +172,7 @@ void Simulation::add_mischief() {
   options.writes = shape_.view_clients == 0 && shape_.backup_generations == 0;
   options.call_bytes_max = shape_.node.group.call_bytes_max;
   options.spare_histories = [this] { return spare_histories(); };
+  options.keeps_an_hour = world().decisions().one_in(key(Drawn::keeps_an_hour, NodeId()), 4);
   options.retune = [this](NodeId id) { return retune(id); };
   mischief_ =
       std::make_unique<ClusterMischief>(world(), options, [this](NodeId id) { return cluster_->driver(id); });

@@ -117,7 +117,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
     session,
     restart,
     streams,
-    new_disk
+    new_disk,
+    keeps_an_hour
   };
   static sim::ChoiceKey key(Drawn place, NodeId node, std::uint64_t counter = 0) {
     return {sim::Choice::harness, static_cast<std::uint32_t>(place), static_cast<std::uint32_t>(node.value),

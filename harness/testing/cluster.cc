@@ -336,6 +336,11 @@ bool Client::drop_before(std::uint64_t id, std::uint32_t partition, io::Duration
   return inside_.ask<RetentionResult>(RetentionCall{group_of(partition), limits}, limit).has_value();
 }
 
+bool Client::keep_for(io::Duration age, std::uint32_t partition, io::Duration limit) {
+  const RetentionCall call{group_of(partition), HistoryLimits{0, age}};
+  return inside_.ask<RetentionResult>(call, limit).has_value();
+}
+
 void Client::sleep(io::Duration span) { inside_.host->sleep(span); }
 
 // ---- the cluster
@@ -567,6 +572,16 @@ void Cluster::shuffle(std::uint32_t permille) {
 void Cluster::pause(std::uint32_t node) { world_->world.pause(NodeId(node)); }
 void Cluster::suspend(std::uint32_t node) { world_->world.suspend(NodeId(node)); }
 void Cluster::resume(std::uint32_t node) { world_->world.resume(NodeId(node)); }
+
+void Cluster::put_clock(std::uint32_t node, io::Duration ahead) {
+  world_->world.put_wall_clock(NodeId(node), ahead.ns);
+}
+
+io::Duration Cluster::clock_ahead(std::uint32_t node) const {
+  const node::Driver* driver = world_->cluster.driver(NodeId(node));
+  return driver == nullptr ? io::Duration() : driver->node().status().health.clock_ahead;
+}
+
 void Cluster::hang_disk(std::uint32_t node, io::Duration span) {
   world_->world.disk(NodeId(node)).stall_until(world_->world.time() + span);
 }

@@ -138,6 +138,8 @@ class Client {
   bool transfer(std::uint32_t to, std::uint32_t partition = 0, io::Duration limit = io::seconds(30));
   // As `reel admin retention --before`: what precedes this transaction is to go. False: no answer in time.
   bool drop_before(std::uint64_t id, std::uint32_t partition = 0, io::Duration limit = io::seconds(30));
+  // As `reel admin retention --age`: what is older is to go. Likewise.
+  bool keep_for(io::Duration age, std::uint32_t partition = 0, io::Duration limit = io::seconds(30));
   void sleep(io::Duration span);
 
  private:
@@ -206,6 +208,10 @@ class Cluster {
   // The same, and its monotonic clock stands still too, as that of a virtual machine may.
   void suspend(std::uint32_t node);
   void resume(std::uint32_t node);
+  // Its wall clock is ahead by so much; negative: behind.
+  void put_clock(std::uint32_t node, io::Duration ahead);
+  // By how much it says so itself, judging by the others; 0 if that is little, or it is down.
+  [[nodiscard]] io::Duration clock_ahead(std::uint32_t node) const;
   // Nothing that its disk was asked for is done for so long.
   void hang_disk(std::uint32_t node, io::Duration span);
   // Each operation of its disk takes so many times as long as usual.

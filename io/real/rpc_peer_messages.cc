@@ -284,6 +284,7 @@ void write(schema::PeerMessage::Builder to, const reel::PeerMessage& message) {
   to.setGroup(message.group.value);
   to.setTerm(message.term.value);
   to.setIncarnation(message.incarnation.value);
+  to.setWall(message.wall.ns);
   std::visit([&](const auto& body) { write_body(to, body); }, message.body);
 }
 
@@ -293,6 +294,7 @@ std::expected<reel::PeerMessage, std::string> read(schema::PeerMessage::Reader f
   message.group = GroupId(from.getGroup());
   message.term = Term(from.getTerm());
   message.incarnation = Incarnation(from.getIncarnation());
+  message.wall.ns = from.getWall();
   const auto take = [&message](auto body) -> std::expected<void, std::string> {
     if (!body) return std::unexpected(body.error());
     message.body = std::move(*body);

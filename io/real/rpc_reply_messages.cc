@@ -228,6 +228,7 @@ void write_health(schema::Status::Builder to, const NodeHealth& health) {
   to.setDiskWaitP999(static_cast<std::uint64_t>(health.waits.p999.ns));
   to.setLastStop(text_of(health.last_stop.why));
   to.setLastStopAt(health.last_stop.at_s);
+  to.setClockAhead(health.clock_ahead.ns);
 }
 
 // What a later version calls a disk is unknown here.
@@ -238,6 +239,7 @@ NodeHealth read_health(schema::Status::Reader from) {
   health.waits.median.ns = duration_of(from.getDiskWaitMedian()).ns;
   health.waits.p999.ns = duration_of(from.getDiskWaitP999()).ns;
   health.last_stop = {string_of(from.getLastStop()), from.getLastStopAt()};
+  health.clock_ahead.ns = from.getClockAhead();
   return health;
 }
 

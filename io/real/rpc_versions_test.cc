@@ -15,6 +15,7 @@ PeerMessage from_a_full_disk() {
   reply.accepted = true;
   reply.lacks_space = true;
   message.body = reply;
+  message.wall.ns = 1'700'000'000'000'000'000;
   return message;
 }
 
@@ -60,9 +61,9 @@ TEST_F(Rpc, WhatTheAgreedVersionDoesNotHaveIsRefused) {
 TEST_F(Rpc, WithoutACommonVersionBothSidesHearWhy) {
   // An operator who skips a release must read so, not look for a broken network.
   RpcServerOptions later = server_options(NodeId(1));
-  later.versions = {3, 4};
+  later.versions = {4, 5};
   serve(later);
-  const std::string why = "the node speaks versions 3 to 4 of the protocol, and its caller versions 1 to 2";
+  const std::string why = "the node speaks versions 4 to 5 of the protocol, and its caller versions 1 to 3";
   RpcRemote& calls = remote("writer");
   calls.call(NodeId(1), io::CallId(1), wire::parcel(ClientCall(StatusCall{})));
   ASSERT_TRUE(until([&] { return client.replies.size() == 1; }));

@@ -1,4 +1,4 @@
-# Reel's protocol for clients: Cap'n Proto RPC over a byte stream (TCP), versions 1 and 2, which are the same for
+# Reel's protocol for clients: Cap'n Proto RPC over a byte stream (TCP), versions 1 to 3, which are the same for
 # clients. This file is all that a client in any language needs; peers.capnp is for replicas only.
 #
 # Authority is by capability. The bootstrap object can only log in; a session gives partitions and, to an
@@ -550,6 +550,8 @@ struct Status {
   lastStop @19 :Text;
   # Why the node served no longer before it started again by itself; empty: that never happened since its process began.
   lastStopAt @20 :UInt32;    # the node's wall clock, seconds since 1970
+  clockAhead @21 :Int64;
+  # Nanoseconds by which the node's wall clock is ahead of what most nodes' clocks show; negative: behind. 0 within ten seconds.
 
   enum DiskCondition {
     unknown @0;  # of an older node

@@ -1,4 +1,4 @@
-# Reel's protocol between replicas, versions 1 and 2: Raft messages, batched.
+# Reel's protocol between replicas, versions 1 to 3: Raft messages, batched.
 #
 # Each node keeps one connection to each peer, on which it only sends; answers come on the peer's own
 # connection. Order holds within a connection. Messages may be lost with a connection, never changed: the
@@ -57,6 +57,9 @@ struct PeerMessage {
   group @0 :UInt32;        # one Raft group; partition p is group p + 1
   term @1 :UInt64;         # the sender's current term; for pre-votes the term that it would campaign in
   incarnation @2 :UInt64;  # of the sender: what an earlier life of it acknowledged is void
+  wall @17 :Int64;
+  # Since version 3: what the sender's wall clock showed when this left, in nanoseconds since 1970, from 1 to 2^62. Nodes go by the
+  # time that most of their clocks bear out. 0: it does not tell, and counts as agreeing with the receiver.
 
   union {
     voteRequest @3 :VoteRequest;

@@ -20,7 +20,8 @@
 //                 u32 time in s, u8 flags (1 healed)
 //                 flags 16 needs: behind that, for each group text kept_for
 //                 flags 32 lost: behind that, for each group u64 index
-//                 flags 64 health: behind that u8 disk, u64 median wait in ns, u64 p99.9, text last stop, u32 its time in s
+//                 flags 64 health: behind that u8 disk, u64 median wait in ns, u64 p99.9, text last stop, u32 its time in s;
+//                 with 128 added to the first of them, i64 ns that its clock is ahead
 //                 flags 128 bases: behind that, for each group u64 index
 //   6 resolve     flags 1 committed, then its run, of one sequence; 2 undecided; else burned, then nothing
 //   7 transaction flags 1 found; u64 high water; found: a transaction as in feed
@@ -57,6 +58,7 @@ constexpr std::size_t kMemberBytes = 24;
 constexpr std::size_t kPositionBytes = 52;
 constexpr std::size_t kRetentionBytes = 28;
 constexpr std::size_t kFindingBytes = 21;  // without its texts
+constexpr std::uint8_t kClockIsOff = 128;  // beside the condition of a disk
 
 bool has_history(const StatusResult& result) {
   return std::any_of(result.groups.begin(), result.groups.end(), [](const GroupStatus& group) {
@@ -194,11 +196,13 @@ void write_findings(FieldWriter& out, const std::vector<DiskFinding>& findings) 
   }
 }
 void write_health(FieldWriter& out, const NodeHealth& health) {
-  out.u8(static_cast<std::uint8_t>(health.disk));
+  const bool clock_is_off = health.clock_ahead.ns != 0;
+  out.u8(static_cast<std::uint8_t>(health.disk) | (clock_is_off ? kClockIsOff : 0));
   out.u64(static_cast<std::uint64_t>(health.waits.median.ns));
   out.u64(static_cast<std::uint64_t>(health.waits.p999.ns));
   out.text(health.last_stop.why);
   out.u32(health.last_stop.at_s);
+  if (clock_is_off) out.u64(static_cast<std::uint64_t>(health.clock_ahead.ns));
 }
 void write_body(FieldWriter& out, const StatusResult& result) {
   out.u64(result.node.value);
@@ -421,7 +425,8 @@ std::vector<DiskFinding> read_findings(FieldReader& in) {
 
 NodeHealth read_health(FieldReader& in) {
   NodeHealth health;
-  const std::uint8_t disk = in.u8();
+  const std::uint8_t first = in.u8();
+  const auto disk = static_cast<std::uint8_t>(first & ~kClockIsOff);
   if (disk > static_cast<std::uint8_t>(kDiskConditionMax))
     in.refuse("status has an unknown condition of a disk");
   health.disk = static_cast<DiskCondition>(disk);
@@ -429,6 +434,8 @@ NodeHealth read_health(FieldReader& in) {
   health.waits.p999.ns = static_cast<std::int64_t>(in.u64());
   health.last_stop.why = in.text();
   health.last_stop.at_s = in.u32();
+  if (first != disk) health.clock_ahead.ns = static_cast<std::int64_t>(in.u64());
+  if (first != disk && health.clock_ahead.ns == 0) in.refuse("status has a clock that is off by nothing");
   if (health == NodeHealth()) in.refuse("status has a health that says nothing");
   return health;
 }
@@ -652,6 +659,7 @@ void add_body(io::Hasher& hasher, const StatusResult& result) {
     hasher.add(static_cast<std::uint64_t>(health.waits.p999.ns));
     add_text(hasher, health.last_stop.why);
     hasher.add(health.last_stop.at_s);
+    if (health.clock_ahead.ns != 0) hasher.add(static_cast<std::uint64_t>(health.clock_ahead.ns));
   }
   for (const DiskFinding& finding : result.findings) {
     add_text(hasher, finding.what);

@@ -57,6 +57,33 @@ TEST(PeerCodec, EveryBodyComesBack) {
   }
 }
 
+TEST(PeerCodec, TheTimeComesBackIfItIsOne) {
+  // It is only there when a flag says so; and a node reckons with it, so it must be within bounds.
+  PeerBatch batch = sample_batch(1);
+  const PeerBatch silent = batch;
+  batch.messages[0].wall.ns = 1;
+  batch.messages[2].wall = kWallMax;
+  const Bytes frame = encode(batch);
+  EXPECT_EQ(decode_peer_batch(frame), batch);
+  EXPECT_NE(digest(batch), digest(silent));
+  EXPECT_NE(checksum_of(batch.messages[0], 0), checksum_of(silent.messages[0], 0));
+  constexpr std::size_t kFirstWall = 4 + 24;
+  EXPECT_FALSE(decode_peer_batch(reframed(frame, kFirstWall, 0)));
+  for (const std::uint8_t highest : {0x40, 0x80})
+    EXPECT_FALSE(decode_peer_batch(reframed(frame, kFirstWall + 7, highest)));
+}
+
+TEST(ClientCodec, AClockThatIsOffComesBack) {
+  // It shares its flag with the condition of the disk.
+  StatusResult status;
+  status.health.disk = kDiskConditionMax;
+  const ClientReply right = status;
+  status.health.clock_ahead = io::seconds(-40);
+  const ClientReply off = status;
+  EXPECT_EQ(decode_client_reply(encode(off)), off);
+  EXPECT_NE(digest(off), digest(right));
+}
+
 TEST(ClientCodec, EveryCallAndReplyComesBack) {
   // A field lost on the way would make a client append something else, or believe another answer.
   for (std::uint64_t seed = 0; seed < 300; ++seed) {

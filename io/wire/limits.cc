@@ -292,6 +292,7 @@ Verdict check_reply(const StatusResult& result) {
 }  // namespace
 
 Verdict check(const PeerMessage& message) {
+  if (message.wall.ns < 0 || message.wall.ns > kWallMax.ns) return refuse("message tells an impossible time");
   return std::visit([&](const auto& body) { return check_body(body, message.term); }, message.body);
 }
 

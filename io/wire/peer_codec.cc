@@ -1,7 +1,8 @@
 // PeerBatch as bytes (frame.h draws the frame).
 //
 //   batch    u32 count, then messages
-//   message  u8 body (1 … 10), u8 flags, u16 zero, u32 group, u64 term, u64 incarnation, then by body:
+//   message  u8 body (1 … 13), u8 flags, u8 1 if it tells the time, u8 zero, u32 group, u64 term, u64 incarnation, the time as
+//            u64 wall, then by body:
 //   1 vote request    flags 1 pre, 2 transfer; u64 last term, u64 last index, u32 count, then questions:
 //                     u64 term, u64 index
 //   2 vote reply      flags 1 pre, 2 granted;  u64 asked, u32 count, then answers: u64 term, u64 index,
@@ -9,7 +10,7 @@
 //   3 append request  u64 previous term, u64 previous index, u64 commit, u64 round, u32 count, then entries:
 //                     u64 term, u64 index, u8 kind, u8 zero, u16 zero, u32 size, u64 checksum low,
 //                     u64 checksum high; payloads are blobs, checked against that checksum
-//   4 append reply    flags 1 accepted; u64 match, u64 hint term, u64 hint index, u64 rejected, u64 round
+//   4 append reply    flags 1 accepted, 2 forgot, 4 lacks space; u64 match, u64 hint term, u64 hint index, u64 rejected, u64 round
 //   5 timeout now     nothing
 //   6 fetch request   u32 count, then u64 term, u64 index of each
 //   7 fetch reply     u32 count, then entries as in an append request
@@ -18,6 +19,9 @@
 //  10 archive reply   flags 1 snapshot, 2 head; u64 index, u32 block, then the head: u64 last term, u64 last index,
 //                     u64 next id, u64 time, u64 digest, u32 blocks, u64 raw bytes, u32 bytes of the configuration, which
 //                     are a blob; then u32 count, and of each block u32 bytes, u64 checksum, which are a blob
+//  11 term request    nothing
+//  12 term reply      flags 1 remembers; u64 asked
+//  13 reminder        u64 life, u64 term, u64 index
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
 #include "io/wire/codec.h"
@@ -140,10 +144,13 @@ void write(FieldWriter& out, const PeerMessage& message) {
   REEL_ASSERT(check(message).has_value());
   out.u8(static_cast<std::uint8_t>(message.body.index() + 1));
   out.u8(std::visit([](const auto& body) { return flags_of(body); }, message.body));
-  out.u16(0);
+  const bool tells_time = message.wall.ns != 0;
+  out.u8(tells_time ? 1 : 0);
+  out.u8(0);
   out.u32(message.group.value);
   out.u64(message.term.value);
   out.u64(message.incarnation.value);
+  if (tells_time) out.u64(static_cast<std::uint64_t>(message.wall.ns));
   std::visit([&](const auto& body) { write_body(out, body); }, message.body);
 }
 
@@ -287,10 +294,13 @@ PeerMessage read_message(FieldReader& in) {
   const std::uint8_t kind = in.u8();
   if (kind == 0 || kind > kBodies) in.refuse("message has an unknown body");
   const std::uint8_t flags = in.flags(in.failed() ? 0 : kFlags[kind]);
-  in.zero(2);
+  const bool tells_time = in.flags(1) != 0;
+  in.zero(1);
   message.group = GroupId(in.u32());
   message.term = Term(in.u64());
   message.incarnation = Incarnation(in.u64());
+  if (tells_time) message.wall.ns = static_cast<std::int64_t>(in.u64());
+  if (tells_time && message.wall.ns == 0) in.refuse("message tells a time that is none");
   if (!in.failed()) message.body = read_body(in, kind, flags);
   if (in.failed()) return message;
   if (const Verdict verdict = check(message); !verdict) in.refuse("message has not the shape of its kind");
@@ -356,7 +366,7 @@ void add_body(io::Hasher& hasher, const ArchiveReply& body) {
   hasher.add(body.blocks.size());
 }
 
-// Close enough for links that count bandwidth: exact but for the small variants' bodies.
+// Close enough for links that count bandwidth: exact but for the time and the small variants' bodies.
 std::size_t size_of(const PeerBatch& batch) {
   std::size_t bytes = kFrameHeaderBytes + 4;
   for (const PeerMessage& message : batch.messages) {
@@ -402,6 +412,7 @@ std::uint64_t digest(const PeerMessage& message) {
   io::Hasher hasher;
   hasher.add((std::uint64_t{message.group.value} << 32) | message.body.index());
   hasher.add(message.term.value).add(message.incarnation.value);
+  if (message.wall.ns != 0) hasher.add(static_cast<std::uint64_t>(message.wall.ns));
   hasher.add(std::visit([](const auto& body) { return flags_of(body); }, message.body));
   std::visit([&](const auto& body) { add_body(hasher, body); }, message.body);
   return hasher.value();

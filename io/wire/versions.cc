@@ -5,8 +5,6 @@
 namespace reel::wire {
 namespace {
 
-constexpr std::uint32_t kTellsOfSpace = 2;
-
 std::string text_of(Versions versions) {
   if (versions.oldest == versions.newest) return "version " + std::to_string(versions.newest);
   return "versions " + std::to_string(versions.oldest) + " to " + std::to_string(versions.newest);
@@ -25,6 +23,7 @@ std::string disagreement(Versions node, Versions caller) {
 }
 
 bool knows(std::uint32_t version, const PeerMessage& message) {
+  if (version < kTellsTime && message.wall.ns != 0) return false;
   if (version >= kTellsOfSpace) return true;
   const auto* reply = std::get_if<AppendReply>(&message.body);
   return reply == nullptr || !reply->lacks_space;
@@ -33,6 +32,7 @@ bool knows(std::uint32_t version, const PeerMessage& message) {
 PeerMessage said_in(std::uint32_t version, PeerMessage message) {
   auto* reply = std::get_if<AppendReply>(&message.body);
   if (version < kTellsOfSpace && reply != nullptr) reply->lacks_space = false;
+  if (version < kTellsTime) message.wall = {};
   return message;
 }
 

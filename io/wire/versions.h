@@ -6,8 +6,9 @@
 //
 //   1  everything else
 //   2  AppendReply.lacks_space
+//   3  PeerMessage.wall
 //
-// To clients both are the same.
+// To clients all are the same.
 #pragma once
 
 #include <cstdint>
@@ -23,11 +24,15 @@ struct Versions {
   bool include(std::uint32_t version) const { return oldest <= version && version <= newest; }
   bool operator==(const Versions&) const = default;
 };
-// A release speaks its own version and that of the one before.
+// The least that a release speaks: its own version and that of the one before.
 [[nodiscard]] constexpr Versions of_release(std::uint32_t newest) {
   return {newest > 1 ? newest - 1 : newest, newest};
 }
-inline constexpr Versions kVersions = of_release(2);  // this program's
+// This program's. It keeps the first one, which clients name that were written for it.
+inline constexpr Versions kVersions{1, 3};
+// The first versions in which peers do so.
+inline constexpr std::uint32_t kTellsOfSpace = 2;
+inline constexpr std::uint32_t kTellsTime = 3;
 
 // The highest that both speak; 0: there is none.
 [[nodiscard]] std::uint32_t agreed(Versions one, Versions other);

@@ -40,6 +40,11 @@ TEST(ProtocolVersions, AnOlderOneIsSaidAsItWas) {
   PeerMessage older = full;
   std::get<AppendReply>(older.body).lacks_space = false;
   EXPECT_EQ(said_in(1, full), older);
+  PeerMessage timed = full;
+  timed.wall.ns = 5;
+  EXPECT_FALSE(knows(2, timed));
+  EXPECT_TRUE(knows(3, timed));
+  EXPECT_EQ(said_in(2, timed), full);
   std::uint64_t sum = 0;
   for (const PeerMessage& message : first_version().messages) {
     EXPECT_TRUE(knows(1, message));

@@ -133,8 +133,7 @@ void Formatter::advance(node::DiskQueue& out) {
       return;
     case Step::tables_synced:
       step_ = Step::journal;  // ends with a sync of the directory
-      maker_ = std::make_unique<FileMaker>(node::DiskOwner::superblock, stamp_,
-                                           options_.geometry(), 1);
+      maker_ = std::make_unique<FileMaker>(node::DiskOwner::superblock, stamp_, options_.geometry(), 1);
       return maker_->start(out);
     case Step::journal: step_ = Step::superblock; return create(superblock_, out);
     case Step::superblock: step_ = Step::superblock_written; return write(superblock_, out);

@@ -407,8 +407,7 @@ void Journal::Impl::drop_files(node::DiskQueue& out) {
     const JournalFile& file = files_[count];
     REEL_ASSERT(file.reads == 0 && count < current_);
     file_bytes_ -= file.geometry.file_bytes;
-    const bool fits =
-        file.geometry == options_.geometry() && file.sequence > let_go_;
+    const bool fits = file.geometry == options_.geometry() && file.sequence > let_go_;
     if (fits && spares_.size() < options_.spare_files_max) {
       spares_.push_back(file);
       continue;

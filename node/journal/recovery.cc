@@ -754,8 +754,7 @@ void Recovery::Impl::prepare_tail(node::DiskQueue& out) {
     submit(Op{io::DiskVerb::sync_directory, SIZE_MAX, 0, 0, 0, 0}, out);
   }
   if (tail_ < usable) return;
-  maker_.emplace(node::DiskOwner::journal, stamp_, options_.geometry(),
-                 files_[newest].journal.sequence + 1);
+  maker_.emplace(node::DiskOwner::journal, stamp_, options_.geometry(), files_[newest].journal.sequence + 1);
 }
 
 void Recovery::Impl::remove_leftovers(node::DiskQueue& out) {
