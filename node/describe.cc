@@ -101,6 +101,9 @@ struct Body {
     return "you lived in " + number(reminder.life.value) +
            (entry ? " and held " + number(reminder.entry.index.value) : "");
   }
+  std::string operator()(const LowWaterNotice& notice) const {
+    return "history begins with " + number(notice.next.value);
+  }
   std::string operator()(const FetchRequest& request) const { return "fetch " + list_of(request.wanted); }
   std::string operator()(const FetchReply& reply) const {
     std::string text = "bodies";

@@ -313,7 +313,7 @@ void Group::make_room(const char* mark, Context& context) {
 // or does not count yet, has none.
 bool Group::refuses_for_space(const Context& context) const {
   if (context.lacks_space) return able_to_lead().empty();
-  if (std::ranges::none_of(spaces_, [](const auto& one) { return one.second.lacks; })) return false;
+  if (!any_peer_lacks_space()) return false;
   const auto has_space = [&](NodeId node) -> std::uint64_t {
     if (node == core_.options().self) return 1;
     const auto told = spaces_.find(node);
@@ -321,6 +321,25 @@ bool Group::refuses_for_space(const Context& context) const {
     return context.now.monotonic - told->second.heard < options_.election_timeout * 2 ? 1 : 0;
   };
   return raft::quorum_value(core_.configuration(), has_space) == 0;
+}
+
+// What a full disk has left is for the order that makes room. So clients get no further ahead of a quorum of disks that have space
+// than they may of the commit. That a peer has space proves nothing: one that is stuck cannot tell a new leader, and one that lags has
+// yet to write.
+bool Group::waits_for_space(const Context& context) const {
+  if (context.lacks_space) return true;  // for whoever leads next
+  if (!any_peer_lacks_space()) return false;
+  const auto held_with_space = [&](NodeId node) -> std::uint64_t {
+    if (node == core_.options().self) return core_.last_index().value;
+    const raft::Progress* progress = core_.progress_of(node);
+    return progress == nullptr || progress->forgot || lacks_space(node) ? 0 : progress->match.value;
+  };
+  const Index held(raft::quorum_value(core_.configuration(), held_with_space));
+  return core_.last_index() - held >= options_.entries_in_flight_max;
+}
+
+bool Group::any_peer_lacks_space() const {
+  return std::ranges::any_of(spaces_, [](const auto& one) { return one.second.lacks; });
 }
 
 bool Group::lacks_space(NodeId peer) const {
@@ -400,6 +419,11 @@ void Group::on_message(NodeId from, const PeerMessage& message, Context& context
     return take_archive(from, *brought, context);
   if (const auto* reminder = std::get_if<Reminder>(&message.body))
     return take_reminder(from, message.term, *reminder, context);
+  if (const auto* notice = std::get_if<LowWaterNotice>(&message.body)) {
+    if (notice->next > low_water(context.cluster)) note(NoteMark{"group.is_told_a_later_low_water"}, context);
+    told_low_water_ = std::max(told_low_water_, notice->next);
+    return;
+  }
   if (const auto* reply = std::get_if<AppendReply>(&message.body)) {
     if (!reply->accepted) on_refused_append(from, message, context);
     spaces_[from] = {reply->lacks_space, reply->forgot, context.now.monotonic};

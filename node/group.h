@@ -163,6 +163,12 @@ class Group {
   void on_cluster_call(io::CallId call, const ClientCall& body, Context& context);
   // What is before these transactions is to be dropped (retention.h). Requires a coordinator.
   void raise_low_water(const std::vector<cluster::LowWater>& marks) { coordinator_->raise_low_water(marks); }
+  // The peers that lack entries up to this one, as far as a leader knows.
+  std::vector<NodeId> peers_behind(Index entry) const;
+  // This partition's mark: as this node has applied it, or as it was told by who has.
+  TxnId low_water(const cluster::ClusterState* cluster) const;
+  bool was_told_low_water() const { return told_low_water_ > TxnId(); }
+  void tell_low_water(NodeId peer, Context& context);
   // Who needs what is to go, for whoever asks (cluster/coordinator.h). Likewise.
   void set_need(GroupId group, std::string who) { coordinator_->set_need(group, std::move(who)); }
   void forget_needs() { coordinator_->forget_needs(); }
@@ -484,7 +490,6 @@ class Group {
   void remove_needless_damage(Context& context);
   void give_up_damaged_snapshots(Context& context);
   bool repair_from_history(Index last, Context& context);
-  TxnId low_water(const Context& context) const;
   bool is_before_low_water(Index entry, const Context& context) const;
   std::uint64_t next_time(const Context& context) const;
   bool answer_archive(const Ask& ask, Context& context);
@@ -521,7 +526,9 @@ class Group {
   void reply(io::CallId call, ClientReply body, Context& context) const;
   void refuse(io::CallId call, ErrorCode code, Context& context, std::uint64_t limit = 0) const;
   bool lacks_space(NodeId peer) const;
+  bool any_peer_lacks_space() const;
   bool refuses_for_space(const Context& context) const;
+  bool waits_for_space(const Context& context) const;
   void refuse_for_space(io::CallId call, Context& context) const;
   void refuse_overloaded(io::CallId call, io::Duration retry_after, Context& context) const;
   void refuse_for_now(io::CallId call, io::Duration retry_after, std::string why, Context& context) const;
@@ -612,6 +619,7 @@ class Group {
   bool saves_anew_ = false;           // no snapshot is whole, or another node needs a later one
   bool saves_now_ = false;            // it was told to (save_now)
   bool packs_early_ = false;          // another node lacks history that is only in the log here
+  TxnId told_low_water_;              // the highest LowWaterNotice of this life
   Index trims_to_;                    // the last entry that is to leave the log early; 0: none
   bool compacts_later_ = false;       // there is enough to save, and something else comes first
 

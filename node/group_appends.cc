@@ -289,13 +289,10 @@ bool Group::propose(Context& context) {
   if (std::exchange(inherits_, false)) take_over(context);
   // By turns: there is seldom room for two entries at once, and commands may never pause.
   const auto last = coordinator_ ? core_.at(core_.last_index()) : std::nullopt;
-  const bool appends_first = last && last->kind == EntryKind::cluster && !context.lacks_space;
+  const bool appends_first = last && last->kind == EntryKind::cluster;
   bool any = coordinator_ && !appends_first && propose_commands(context);
-  if (context.lacks_space) {  // the queue waits for whoever leads next
-    if (any) answer_waiters(context);
-    return any || refused;
-  }
   while (!queue_.empty() && may_propose(context) && waiters_.size() < options_.answers_waiting_max) {
+    if (waits_for_space(context)) break;
     Proposal proposal{core_.last_index() + 1, next_id_, log::kEntryHeaderBytes, {}};
     while (!queue_.empty() && proposal.sections.size() < kSectionsEnough) {
       const std::size_t more = queue_.front().append.block.size() + log::kSectionHeaderBytes;
@@ -315,7 +312,7 @@ bool Group::propose(Context& context) {
   }
   if (appends_first) any = propose_commands(context) || any;
   if (any) answer_waiters(context);  // repeated requests whose original is applied
-  return any;
+  return any || refused;
 }
 
 bool Group::propose_commands(Context& context) {

@@ -225,8 +225,7 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
     const segments::Summary& summary = seal.summary;
     const auto end = context.archive.end(id_);
     // Behind a gap, what is older stays, and the gap is filled (mender.h); unless it is of what the cluster has dropped.
-    const bool dropped =
-        context.cluster != nullptr && summary.begin.next_id <= context.cluster->low_water(id_);
+    const bool dropped = context.cluster != nullptr && summary.begin.next_id <= low_water(context.cluster);
     if (catch_up_ && summary.kind == segments::FileKind::segment && end && *end != summary.begin && dropped) {
       note(NoteMark{"group.history_begins_anew"}, context);
       for (const segments::Summary& old : context.archive.files(id_, segments::FileKind::segment)) {
@@ -349,13 +348,9 @@ bool Group::repair_from_history(Index last, Context& context) {
   return !dropped;
 }
 
-TxnId Group::low_water(const Context& context) const {
-  return context.cluster == nullptr ? TxnId() : context.cluster->low_water(id_);
-}
-
 // Also of a mark that never rose: earlier releases dropped segments without transactions then.
 bool Group::is_before_low_water(Index entry, const Context& context) const {
-  const TxnId mark = low_water(context);
+  const TxnId mark = low_water(context.cluster);
   if (mark >= state_.first_id()) return mark >= state_.next_id() || entry < state_.entry_of(mark);
   // The log reaches further back than a state that was loaded knows places in it; the seals know some.
   const auto lies_between = [&](const segments::Position& edge) {
@@ -539,7 +534,7 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
   const auto kind = reply.snapshot ? segments::FileKind::snapshot : segments::FileKind::segment;
   if (context.archive.removes_from({id_, kind, reply.index}))
     return note(NoteMark{"group.waits_for_a_name"}, context);  // it asks again
-  const bool skips = may_rescue() && catch_up_->skips(reply, low_water(context));
+  const bool skips = may_rescue() && catch_up_->skips(reply, low_water(context.cluster));
   if (skips && (!setbacks_.any() || (can_begin_segment(context) && next_to_rescue() == reply.index))) {
     setbacks_.skipped = true;  // the log comes first
   } else if (!has_name_for(reply, context) || !catch_up_->take(from, reply, context.out.disk)) {

@@ -92,10 +92,10 @@ void Group::look_for_damage(Context& context) {
   remove_needless_damage(context);
   give_up_damaged_snapshots(context);
   const segments::Position& written = compactor_->written();
-  const TxnId low_water = context.cluster == nullptr ? TxnId(UINT64_MAX) : context.cluster->low_water(id_);
+  const TxnId mark = context.cluster == nullptr ? TxnId(UINT64_MAX) : low_water(context.cluster);
   const std::uint64_t draw =
       io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
-  const auto what = next_mending(context.archive, id_, written, low_water, mend_behind_, draw);
+  const auto what = next_mending(context.archive, id_, written, mark, mend_behind_, draw);
   if (!what) {
     const bool has_passed_some = std::exchange(mend_behind_, {}) != MendingPlace();
     if (has_passed_some || context.archive.remove_strays(id_, context.out.disk))
@@ -119,7 +119,7 @@ const char* Group::why_needless(const segments::Damage& damage, const Context& c
   if (ahead) return "group.damage_ahead_goes";
   if (damage.file.kind != segments::FileKind::segment) return nullptr;
   // Nobody can mend what the cluster has dropped, and retention waits for a segment that may never follow.
-  const TxnId mark = low_water(context);
+  const TxnId mark = low_water(context.cluster);
   if (mark > TxnId() && written.next_id <= mark) return "group.dropped_damage_goes";
   // A catch-up cuts history where others do, and may have brought all that a broken file held under another name.
   const Index last = damage.last_or(written.entry.index);

@@ -96,7 +96,8 @@ bool Group::refuse_late(const WaitingFeed& waiting, Context& context) const {
 bool Group::refuse_lack(io::CallId call, std::optional<TxnId> id, segments::Lack lack,
                         Context& context) const {
   if (lack == segments::Lack::pending) return false;
-  if ((id && *id < low_water(context)) || is_dropped(lack, context)) return refuse_dropped(call, context);
+  if ((id && *id < low_water(context.cluster)) || is_dropped(lack, context))
+    return refuse_dropped(call, context);
   note(NoteMark{"group.history_is_elsewhere"}, context);
   refuse(call, ErrorCode::unavailable, context);
   return true;
@@ -104,16 +105,16 @@ bool Group::refuse_lack(io::CallId call, std::optional<TxnId> id, segments::Lack
 
 bool Group::refuse_dropped(io::CallId call, Context& context) const {
   note(NoteMark{"group.history_is_dropped"}, context);
-  refuse(call, ErrorCode::truncated, context, std::max(low_water(context), state_.base().next).value);
+  refuse(call, ErrorCode::truncated, context, std::max(low_water(context.cluster), state_.base().next).value);
   return true;
 }
 
 // What lies before history, or between it and the log, is dropped if this node has everything that is kept; else others may have it.
 bool Group::is_dropped(segments::Lack lack, const Context& context) const {
-  if (lack == segments::Lack::beyond) return state_.first_id() <= low_water(context);
+  if (lack == segments::Lack::beyond) return state_.first_id() <= low_water(context.cluster);
   const segments::Summary* oldest = context.archive.segment(id_, 0);
   return lack == segments::Lack::before && oldest != nullptr && context.cluster != nullptr &&
-         oldest->begin.next_id <= context.cluster->low_water(id_);
+         oldest->begin.next_id <= low_water(context.cluster);
 }
 
 // For one more entry behind so many, with which the answer would have `bytes`.

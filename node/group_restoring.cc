@@ -52,7 +52,7 @@ bool Group::propose_restored(Context& context) {
       ++i;
       continue;
     }
-    if (!has_room_for_entry(context) || context.lacks_space) break;
+    if (!has_room_for_entry(context) || waits_for_space(context)) break;
     if (std::exchange(inherits_, false)) take_over(context);
     any = true;
     const Bytes payload = std::exchange(restoring_[i].entries[restoring_[i].proposed], {});

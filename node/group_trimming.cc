@@ -18,6 +18,24 @@ std::size_t count_from(Index entry, const std::vector<segments::Summary>& snapsh
 
 }  // namespace
 
+TxnId Group::low_water(const cluster::ClusterState* cluster) const {
+  return std::max(told_low_water_, cluster == nullptr ? TxnId() : cluster->low_water(id_));
+}
+
+std::vector<NodeId> Group::peers_behind(Index entry) const {
+  std::vector<NodeId> behind;
+  for (const auto& [peer, progress] : core_.progress()) {
+    if (progress.match < entry) behind.push_back(peer);
+  }
+  return behind;
+}
+
+void Group::tell_low_water(NodeId peer, Context& context) {
+  const TxnId mark = low_water(context.cluster);
+  if (mark > TxnId())
+    send({peer, {}, {}, {id_, core_.term(), core_.options().incarnation, LowWaterNotice{mark}}}, context);
+}
+
 void Group::trim(TxnId mark, Context& context) {
   trims_to_ = Index();
   if (!replayed_ || is_loading() || catch_up_ || mark == TxnId() || mark > state_.next_id()) return;

@@ -105,6 +105,13 @@ struct Reminder {
   bool operator==(const Reminder&) const = default;
 };
 
+// From the leader of partition 0 to whoever lags there: the message's group keeps nothing before `next`, as that log has committed
+// (retention.h). A node whose disk is full could not write the entry that says so. It is no part of consensus.
+struct LowWaterNotice {
+  TxnId next;
+  bool operator==(const LowWaterNotice&) const = default;
+};
+
 // Asks for bodies that are damaged here, by identity: whoever has such an entry has that very entry (Log Matching). It
 // promises nothing, and is no part of consensus.
 struct FetchRequest {
@@ -155,9 +162,9 @@ struct ArchiveReply {
 inline constexpr std::uint32_t kArchiveBlocksMax = 4096;
 inline constexpr std::uint32_t kArchiveBlockBytesMax = kEntryBytesMax + 4096;
 
-using PeerBody =
-    std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, TimeoutNow, FetchRequest, FetchReply,
-                 SnapshotOffer, ArchiveRequest, ArchiveReply, TermRequest, TermReply, Reminder>;
+using PeerBody = std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, TimeoutNow, FetchRequest,
+                              FetchReply, SnapshotOffer, ArchiveRequest, ArchiveReply, TermRequest, TermReply,
+                              Reminder, LowWaterNotice>;
 
 inline constexpr io::WallTime kWallMax{std::int64_t{1} << 62};  // in the year 2116
 

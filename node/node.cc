@@ -328,7 +328,7 @@ void Node::drop_history(const io::Now& now, Effects& out) {
   if (!serving_ || groups_.empty()) return;
   const cluster::ClusterState& cluster = groups_.front()->coordinator()->state();
   const bool begins = retention_at_ == io::kNever;
-  const bool drops = cluster.drops_history() || has_base_;
+  const bool drops = cluster.drops_history() || has_other_marks_;
   if (!drops && !begins) groups_.front()->forget_needs();
   if (!drops) retention_at_ = io::kNever;
   if (!drops || (!begins && retention_at_ > now.monotonic)) return;
@@ -339,6 +339,8 @@ void Node::drop_history(const io::Now& now, Effects& out) {
   const auto rounds = static_cast<std::int64_t>((groups_.size() + partitions - 1) / partitions);
   const bool leads = groups_.front()->coordinator()->leads();
   if (!leads) trims_.clear();
+  const Index earlier = std::exchange(commit_at_look_, groups_.front()->core().commit());
+  const std::vector<NodeId> lagging = leads ? groups_.front()->peers_behind(earlier) : std::vector<NodeId>();
   Context shared = context(now, out);
   std::vector<cluster::LowWater> marks;
   std::vector<GroupId> due = std::exchange(overgrown_, {});
@@ -351,6 +353,7 @@ void Node::drop_history(const io::Now& now, Effects& out) {
     const io::Duration look = options_.retention_interval * rounds;
     if (drop_segments(group, look, shared) && rounds > 1 && overgrown_.size() < partitions)
       overgrown_.push_back(id);
+    for (const NodeId peer : lagging) group.tell_low_water(peer, shared);
     const TxnId next = next_low_water(group, look, shared);
     if (leads && next > cluster.low_water(group.id())) marks.push_back({group.id(), next});
   }
@@ -360,7 +363,7 @@ void Node::drop_history(const io::Now& now, Effects& out) {
 // True if there may be more.
 bool Node::drop_segments(Group& group, io::Duration look, Context& context) {
   const cluster::ClusterState& cluster = groups_.front()->coordinator()->state();
-  const TxnId low_water = cluster.low_water(group.id());
+  const TxnId low_water = group.low_water(&cluster);
   const HistoryLimits limits = cluster.limits_of(group.id());
   const std::int64_t packed_ns = context.now.wall.ns - trim_pause(limits, look).ns;
   if (limits.age_max.ns > 0 && packed_ns > 0)
@@ -688,7 +691,7 @@ void Node::pump_groups(Context& context) {
     Group& group = *groups_[i];
     while (group.pump(context)) {
     }
-    has_base_ = has_base_ || group.state().base().next > TxnId();
+    has_other_marks_ = has_other_marks_ || group.state().base().next > TxnId() || group.was_told_low_water();
     due_[i] = group.rests() ? group.deadline() : kAwake;
   }
   while (replayed_ < groups_.size() && groups_[replayed_]->replayed()) ++replayed_;
@@ -817,8 +820,7 @@ bool Node::ready() const { return serving_ && !halted_; }
 // For which there is not even a damaged file: between its segments, behind them, or before them.
 bool Node::lacks_history(const Group& group) const {
   const Group& cluster = *groups_.front();
-  const TxnId wanted =
-      std::max(cluster.coordinator()->state().low_water(group.id()), group.state().base().next);
+  const TxnId wanted = std::max(group.low_water(&cluster.coordinator()->state()), group.state().base().next);
   // Of segments that were dropped together a crash may leave any.
   if (archive_->has_hole(group.id(), wanted + 1)) return true;
   const TxnId end = archive_->end(group.id()).value_or(segments::Position{}).next_id;

@@ -208,7 +208,9 @@ class Node {
   std::uint64_t creating_saved_ = 0;  // when its updates up to here are durable, they are there
   std::optional<LeaderBalance> balance_;
   io::Instant retention_at_ = io::kNever;
-  bool has_base_ = false;           // one of the partitions, in place of its first transactions
+  // Than those that it has applied: a partition has a base in place of its first transactions, or was told of a mark.
+  bool has_other_marks_ = false;
+  Index commit_at_look_;            // of partition 0, at the last look at history
   std::size_t retained_ = 0;        // partitions whose history was looked at
   std::vector<GroupId> overgrown_;  // had more to drop than goes at once: they do not wait for their turn
   struct Trim {

@@ -1,7 +1,8 @@
 // Retention: when history goes (design.md §4). Each partition has limits that stand in the cluster's log: of bytes, of age, what all
 // reader groups have read, what precedes a transaction that an operator named. By them partition 0's leader judges its own copy, and
 // has the low-water marks raised (cluster/cluster_state.h). Every node, that one too, removes what lies before the marks it knows. So a
-// node that lags keeps more, and none drops what a reader group needs: groups and marks stand in the same log.
+// node that lags keeps more, and none drops what a reader group needs: groups and marks stand in the same log. Who lags in that log for
+// longer than a look is told the marks by its leader (LowWaterNotice): on a full disk it could never catch up and read them there.
 //
 // A partition's oldest segment is to go when one of these holds
 // - without it there is still as much history as `bytes_max`: what is kept is that, and less than a segment more;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <set>
 
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
@@ -109,7 +110,8 @@ io::DiskResult Disk::complete(std::uint32_t slot) {
   result.file = request.file;
   if (troubled_ || pending.fails) [[unlikely]]
     result.status = failure_of(pending);
-  if (request.verb == io::DiskVerb::write && result.status == io::DiskStatus::ok && !has_room(pending))
+  if (options_.capacity_bytes != 0 && result.status == io::DiskStatus::ok &&
+      !has_room(pending, options_.capacity_bytes))
     result.status = io::DiskStatus::no_space;
   if (result.status == io::DiskStatus::ok) {
     result.status = carry_out(pending, result);
@@ -237,22 +239,31 @@ Disk::Inode Disk::new_inode(std::uint64_t pages) {
   return inode;
 }
 
+// A file that is removed and closed takes none, even while a power loss could bring it back: a file system that needs its space makes
+// the removal durable first.
 std::uint64_t Disk::used_bytes() const {
+  std::set<Inode> there;
+  for (const auto& [name, inode] : visible_names_) there.insert(inode);
+  for (const auto& [id, inode] : handles_) there.insert(inode);
   std::uint64_t pages = 0;
-  for (const File& file : inodes_) pages += file.sparse ? file.visible.held() : file.visible.size();
+  for (const Inode inode : there) {
+    const File& file = inodes_[inode];
+    pages += file.sparse ? file.visible.held() : file.visible.size();
+  }
   return pages * io::kSectorBytes;
 }
 
-// Only a write into a hole can find the disk full.
-bool Disk::has_room(const Pending& write) const {
-  const File& file = inodes_[write.inode];
-  if (!file.sparse || options_.capacity_bytes == 0) return true;
-  const std::uint64_t first = write.request.offset / io::kSectorBytes;
-  std::uint64_t holes = 0;
-  for (std::uint64_t i = 0; i < write.request.length / io::kSectorBytes; ++i) {
-    holes += file.visible[first + i].empty() ? 1 : 0;
+// Only a new file that is not sparse takes any, and a write into a hole.
+bool Disk::has_room(const Pending& pending, std::uint64_t capacity_bytes) const {
+  const io::DiskRequest& request = pending.request;
+  std::uint64_t needed = 0;
+  if (request.verb == io::DiskVerb::create && !request.sparse && !visible_names_.contains(request.name)) {
+    needed = request.length;
+  } else if (request.verb == io::DiskVerb::write && inodes_[pending.inode].sparse) {
+    for (std::uint64_t at = request.offset; at < request.offset + request.length; at += io::kSectorBytes)
+      needed += inodes_[pending.inode].visible[at / io::kSectorBytes].empty() ? io::kSectorBytes : 0;
   }
-  return used_bytes() + holes * io::kSectorBytes <= options_.capacity_bytes;
+  return needed == 0 || used_bytes() + needed <= capacity_bytes;
 }
 
 // Frees the files that neither a name of either directory, nor a name in doubt, nor a handle refers to.
@@ -276,10 +287,6 @@ io::DiskStatus Disk::create(const Pending& pending, io::DiskResult& result) {
   const io::DiskRequest& request = pending.request;
   if (!io::disk_name_allowed(request.name)) return io::DiskStatus::refused;
   if (visible_names_.contains(request.name)) return io::DiskStatus::exists;
-  const std::uint64_t needed = request.sparse ? 0 : request.length;
-  if (options_.capacity_bytes != 0 && used_bytes() + needed > options_.capacity_bytes) {
-    return io::DiskStatus::no_space;
-  }
   const Inode inode = new_inode(request.length / io::kSectorBytes);
   inodes_[inode].size_volatile = true;
   inodes_[inode].sparse = request.sparse;

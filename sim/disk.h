@@ -38,7 +38,7 @@ struct DiskOptions {
   io::Duration sync_base = io::microseconds(80);
   io::Duration jitter_mean = io::microseconds(20);  // exponential, on top of the base
   std::int64_t ns_per_kib = 500;                    // shared by all operations of the device
-  std::uint64_t capacity_bytes = 0;                 // create() answers no_space beyond it; 0: no limit
+  std::uint64_t capacity_bytes = 0;                 // no_space beyond it; 0: no limit
 };
 
 // What a crash does to the disk. Without `power` the page cache survives (SIGKILL): only operations in flight
@@ -61,6 +61,8 @@ struct DiskFaults {
   bool full = false;
   bool full_at_write = false;
   bool full_at_sync = false;
+  // Not 0: it is full only when it holds so much more than it did when this began. What is removed makes room.
+  std::uint64_t room_bytes = 0;
 };
 
 // disk.read_outage: what is submitted before this time fails, and nothing that lies on the disk changes by it.
@@ -300,7 +302,7 @@ class Disk {
   io::DiskStatus rename(const Pending& pending);
   io::DiskStatus change_name(const Pending& pending);
   bool make_durable(const VolatileName& name);
-  bool has_room(const Pending& write) const;
+  bool has_room(const Pending& pending, std::uint64_t capacity_bytes) const;
   void close(io::FileId file);
   io::DiskStatus read(const Pending& pending, io::DiskResult& result);
   void write(Pending& pending, bool acknowledged);
@@ -351,7 +353,8 @@ class Disk {
   io::Instant busy_until_;
   ReadOutage outage_;
   DiskFaults faults_;
-  std::bitset<kFaultKinds> next_;  // what the next operation meets
+  std::uint64_t full_at_bytes_ = 0;  // by faults_.room_bytes
+  std::bitset<kFaultKinds> next_;    // what the next operation meets
   std::optional<std::uint32_t> names_before_failure_;
   bool troubled_ = false;  // anything of the three is on
   std::optional<Misread> misread_;

@@ -32,6 +32,7 @@ void Disk::fired(FaultKind kind) {
 // ---- operations -------------------------------------------------------------------------------------------
 
 void Disk::set_faults(const DiskFaults& faults) {
+  if (faults.room_bytes != faults_.room_bytes) full_at_bytes_ = used_bytes() + faults.room_bytes;
   faults_ = faults;
   troubled_ = next_.any() || names_before_failure_ || faults_.sync_fails || faults_.read_only || faults_.full;
 }
@@ -79,7 +80,7 @@ io::DiskStatus Disk::failure_of(const Pending& pending) {
       faults_.full_at_write || (verb == io::DiskVerb::write && inodes_[pending.inode].sparse);
   const bool full = verb == io::DiskVerb::create || (takes_space && verb == io::DiskVerb::write) ||
                     (faults_.full_at_sync && is_sync(verb));
-  if (faults_.full && full) {
+  if (faults_.full && full && (faults_.room_bytes == 0 || !has_room(pending, full_at_bytes_))) {
     fired(FaultKind::disk_full);
     return io::DiskStatus::no_space;
   }

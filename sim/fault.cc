@@ -545,6 +545,7 @@ void Faults::apply_disks() {
       faults.full = true;
       faults.full_at_write = faults.full_at_write || program.count == 1;
       faults.full_at_sync = faults.full_at_sync || program.count == 2;
+      faults.room_bytes = std::max(faults.room_bytes, std::uint64_t{program.permille} * io::kSectorBytes);
     }
     world_.disk(node).set_extra_latency(extra);
     world_.disk(node).set_faults(faults);

@@ -54,7 +54,7 @@ struct FaultProgram {
   // ends. Otherwise: whose links or which machines; none means all of them.
   std::vector<io::NodeId> targets{};
   // Drop, duplicate, reorder, flaky link, corrupt: share of parcels; delay: share with a long tail; clock.wild: how much too
-  // fast or slow; bandwidth: KiB a second.
+  // fast or slow; bandwidth: KiB a second; disk.full: sectors that are free when it begins.
   std::uint32_t permille = 0;
   // crash_loop: crashes during recovery, at most; disk.full: 0 making files fails, 1 overwriting too, 2 syncing too;
   // clock.drift: parts per million.

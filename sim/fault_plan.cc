@@ -377,8 +377,13 @@ void PlanDraw::fill(FaultProgram& program, std::uint32_t number) {
       program.targets = options_.nodes;
       if (program.kind == FaultKind::disk_full) interval(program, number, phase() / 2, phase());
     }
-    if (program.kind == FaultKind::disk_full)
-      program.count = static_cast<std::uint32_t>(range(program.kind, number, 9, 0, 2));
+    if (program.kind != FaultKind::disk_full) return;
+    // One in three has some room left, for a long time: the node itself fills it, and may make some.
+    if (range(program.kind, number, 14, 0, 2) == 2) {
+      program.permille = 1u << range(program.kind, number, 15, 0, 9);
+      return interval(program, number, phase() / 2, phase());
+    }
+    program.count = static_cast<std::uint32_t>(range(program.kind, number, 9, 0, 2));
     return;
   }
   if (program.kind == FaultKind::node_slow) {

@@ -287,5 +287,51 @@ TEST(Scenarios, FullDisksLeaveRoomForOrders) {
   }
 }
 
+// The second full disk was the leader's, so another node led. That one had not heard of the first, which was stuck and silent, and let
+// clients take what the second had left.
+TEST(Scenarios, DisksThatFillInTurnLeaveRoomForOrders) {
+  for_seeds_under_load([&](Cluster& cluster, Client& client, Load& load) {
+    const std::uint32_t leader = next_leader(cluster, client);
+    cluster.fill_disk(cluster.follower(1));
+    client.sleep(io::seconds(3));
+    cluster.fill_disk(leader);
+    while (client.append({.data = "more"}, 0, io::seconds(3)).has_value()) {
+    }
+    EXPECT_EQ(client.create_partitions(2, kSoon), 2u);
+    for (std::uint32_t node = 1; node <= 3; ++node) cluster.fill_disk(node, false);
+    load.stop = true;
+  });
+}
+
+// History fills these disks; then an operator drops most of it, as `reel status` advises.
+void fill_and_drop(std::uint64_t seed, const std::vector<std::uint32_t>& small) {
+  constexpr std::uint64_t kCapacity = 6u << 20;
+  constexpr std::size_t kBytes = 16'000;
+  Cluster cluster(
+      {.seed = seed, .segment_bytes = 1u << 16, .journal_writes = 128, .journal_bytes = 2u << 20});
+  for (const std::uint32_t node : small) cluster.limit_disk(node, kCapacity);
+  expect_run(cluster, [&](Client& client) {
+    std::uint64_t appended = 0;
+    while (appended < kCapacity / kBytes &&
+           client.append({.data = noise(appended, kBytes)}, 0, io::seconds(3)))
+      ++appended;
+    ASSERT_GT(cluster.seen("node.no_space_for_a_journal_file"), 0u);
+    ASSERT_TRUE(client.drop_before(appended - appended / 4, 0, kSoon));
+    client.sleep(io::seconds(10));
+    commit(client, "there is room");
+    expect_agreement(cluster, client, 3);
+  });
+}
+
+TEST(Scenarios, DroppingHistoryMakesRoomOnAllDisks) {
+  // The order, or what it sets off, could need the very space that it is to free.
+  for_seeds([](std::uint64_t seed) { fill_and_drop(seed, {1, 2, 3}); });
+}
+
+TEST(Scenarios, DroppingHistoryMakesRoomOnADiskThatCannotWriteTheOrder) {
+  // The others went on without it, so the order lay far behind what its log had room for; it stayed full, and out of the quorum.
+  for_seeds([](std::uint64_t seed) { fill_and_drop(seed, {2}); });
+}
+
 }  // namespace
 }  // namespace reel::testing

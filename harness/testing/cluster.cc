@@ -604,6 +604,12 @@ void Cluster::fill_disk(std::uint32_t node, bool full, DiskFull refuses) {
   world_->world.disk(NodeId(node)).set_faults(faults);
 }
 
+void Cluster::limit_disk(std::uint32_t node, std::uint64_t bytes) {
+  sim::DiskOptions disk;
+  disk.capacity_bytes = bytes;
+  world_->world.disk(NodeId(node)).set_options(disk);
+}
+
 void Cluster::protect_disk(std::uint32_t node, bool read_only) {
   sim::DiskFaults faults;
   faults.read_only = read_only;

@@ -218,6 +218,8 @@ class Cluster {
   void slow_disk(std::uint32_t node, std::int64_t factor);
   // Nothing new has room on its disk, until there is space again. Of a disk that refuses more than files, the node may stop.
   void fill_disk(std::uint32_t node, bool full = true, DiskFull refuses = DiskFull::nothing_else);
+  // Its disk holds so many bytes, and is full when the node has filled it; 0: any number.
+  void limit_disk(std::uint32_t node, std::uint64_t bytes);
   // Nothing on its disk can be changed, as after a remount by the kernel; the node may stop.
   void protect_disk(std::uint32_t node, bool read_only = true);
   // Bits change on its disk in every sector that holds these bytes and is durable; how many sectors. From now on the node may

@@ -251,7 +251,9 @@ void RpcNetwork::Link::send(io::Parcel parcel) {
       enqueue({parcel, &message, {}});
       continue;
     }
-    const io::Parcel older = wire::parcel(PeerBatch{{wire::said_in(version_, message)}});
+    std::optional<PeerMessage> said = wire::said_in(version_, message);
+    if (!said) continue;
+    const io::Parcel older = wire::parcel(PeerBatch{{std::move(*said)}});
     enqueue({older, &older.get<PeerBatch>().messages.front(), {}});
   }
 }

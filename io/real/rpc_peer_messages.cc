@@ -101,6 +101,10 @@ void write_body(schema::PeerMessage::Builder to, const SnapshotOffer& body) {
   write(to.initSnapshotOffer().initLast(), body.last);
 }
 
+void write_body(schema::PeerMessage::Builder to, const LowWaterNotice& body) {
+  to.setLowWater(body.next.value);
+}
+
 void write_body(schema::PeerMessage::Builder to, const Reminder& body) {
   auto reminder = to.initReminder();
   reminder.setLife(body.life.value);
@@ -319,6 +323,7 @@ std::expected<reel::PeerMessage, std::string> read(schema::PeerMessage::Reader f
     case PeerKind::REMINDER:
       message.body = Reminder{Incarnation(from.getReminder().getLife()), read(from.getReminder().getEntry())};
       break;
+    case PeerKind::LOW_WATER: message.body = LowWaterNotice{TxnId(from.getLowWater())}; break;
     case PeerKind::ARCHIVE_REQUEST: message.body = read(from.getArchiveRequest()); break;
     case PeerKind::ARCHIVE_REPLY: taken = take(read(from.getArchiveReply(), memory)); break;
     case PeerKind::FETCH_REQUEST: taken = take(read(from.getFetchRequest())); break;

@@ -28,9 +28,11 @@ TEST_F(Rpc, AnOlderPeerIsToldOnlyWhatItKnows) {
   peers.set_peer(NodeId(1), address());
   ASSERT_TRUE(until([&] { return sender.ups.size() == 1; }));
   const PeerMessage message = from_a_full_disk();
-  peers.send(NodeId(1), wire::parcel(PeerBatch{{message, wire::said_in(1, message)}}));
+  const PeerMessage older_one = wire::said_in(1, message).value();
+  const PeerMessage unknown{GroupId(1), Term(3), {}, LowWaterNotice{TxnId(4)}};
+  peers.send(NodeId(1), wire::parcel(PeerBatch{{message, unknown, older_one}}));
   ASSERT_TRUE(until([&] { return host.messages() == 2; }));
-  const PeerBatch expected{{wire::said_in(1, message), wire::said_in(1, message)}};
+  const PeerBatch expected{{older_one, older_one}};
   EXPECT_EQ(host.received[0].parcel.get<PeerBatch>(), expected);
   ASSERT_EQ(notices.size(), 1u);
   EXPECT_NE(notices[0].find("speaks version 1 of the protocol, older than"), std::string::npos) << notices[0];

@@ -76,6 +76,9 @@ struct PeerMessage {
     termRequest @14 :Void; # what is your term? From a node that has forgotten what it promised
     termReply @15 :TermReply;
     reminder @16 :Reminder;
+    lowWater @18 :UInt64;
+    # Since version 3, from the leader of partition 0 to whoever lags there: the group keeps no transaction before this one, as that
+    # log has committed. At least 1.
   }
 }
 

@@ -66,6 +66,11 @@ Verdict check_body(const SnapshotOffer& offer, Term term) {
   if (offer.last.term > term) return refuse("snapshot has a term above its sender's");
   return {};
 }
+Verdict check_body(const LowWaterNotice& notice, Term) {
+  if (notice.next == TxnId() || notice.next.value > kCounterMax)
+    return refuse("an impossible low-water mark");
+  return {};
+}
 Verdict check_body(const Reminder& reminder, Term term) {
   if (reminder.entry.index.value > kCounterMax || reminder.entry.term > term)
     return refuse("a reminder of an entry that its sender cannot have");

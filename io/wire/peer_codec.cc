@@ -1,7 +1,7 @@
 // PeerBatch as bytes (frame.h draws the frame).
 //
 //   batch    u32 count, then messages
-//   message  u8 body (1 … 13), u8 flags, u8 1 if it tells the time, u8 zero, u32 group, u64 term, u64 incarnation, the time as
+//   message  u8 body (1 … 14), u8 flags, u8 1 if it tells the time, u8 zero, u32 group, u64 term, u64 incarnation, the time as
 //            u64 wall, then by body:
 //   1 vote request    flags 1 pre, 2 transfer; u64 last term, u64 last index, u32 count, then questions:
 //                     u64 term, u64 index
@@ -22,6 +22,7 @@
 //  11 term request    nothing
 //  12 term reply      flags 1 remembers; u64 asked
 //  13 reminder        u64 life, u64 term, u64 index
+//  14 low water       u64 next
 #include "io/ports/assert.h"
 #include "io/ports/checksum.h"
 #include "io/wire/codec.h"
@@ -51,7 +52,7 @@ std::uint8_t flags_of(const SnapshotOffer&) { return 0; }
 std::uint8_t flags_of(const ArchiveRequest& body) { return body.snapshot ? 1 : 0; }
 std::uint8_t flags_of(const ArchiveReply& body) { return (body.snapshot ? 1 : 0) | (body.head ? 2 : 0); }
 std::uint8_t flags_of(const Reminder&) { return 0; }
-
+std::uint8_t flags_of(const LowWaterNotice&) { return 0; }
 std::uint8_t flags_of(const TermRequest&) { return 0; }
 std::uint8_t flags_of(const TermReply& body) { return body.remembers ? 1 : 0; }
 
@@ -109,6 +110,7 @@ void write_body(FieldWriter&, const TimeoutNow&) {}
 void write_body(FieldWriter& out, const FetchRequest& body) { write_ids(out, body.wanted); }
 void write_body(FieldWriter& out, const FetchReply& body) { write_entries(out, body.entries); }
 void write_body(FieldWriter& out, const SnapshotOffer& body) { write_id(out, body.last); }
+void write_body(FieldWriter& out, const LowWaterNotice& body) { out.u64(body.next.value); }
 void write_body(FieldWriter& out, const Reminder& body) {
   out.u64(body.life.value);
   write_id(out, body.entry);
@@ -279,6 +281,7 @@ PeerBody read_body(FieldReader& in, std::uint8_t kind, std::uint8_t flags) {
     case 10: return read_archive_reply(in, flags);
     case 11: return TermRequest{};
     case 12: return TermReply{Incarnation(in.u64()), (flags & 1) != 0};
+    case 14: return LowWaterNotice{TxnId(in.u64())};
     default: {
       Reminder body;
       body.life = Incarnation(in.u64());
@@ -289,7 +292,7 @@ PeerBody read_body(FieldReader& in, std::uint8_t kind, std::uint8_t flags) {
 }
 
 PeerMessage read_message(FieldReader& in) {
-  constexpr std::uint8_t kFlags[kBodies + 1] = {0, 3, 3, 0, 7, 0, 0, 0, 0, 1, 3, 0, 1, 0};
+  constexpr std::uint8_t kFlags[kBodies + 1] = {0, 3, 3, 0, 7, 0, 0, 0, 0, 1, 3, 0, 1, 0, 0};
   PeerMessage message;
   const std::uint8_t kind = in.u8();
   if (kind == 0 || kind > kBodies) in.refuse("message has an unknown body");
@@ -352,6 +355,7 @@ void add_body(io::Hasher& hasher, const FetchRequest& body) {
 }
 void add_body(io::Hasher& hasher, const FetchReply& body) { add(hasher, body.entries); }
 void add_body(io::Hasher& hasher, const SnapshotOffer& body) { add(hasher, body.last); }
+void add_body(io::Hasher& hasher, const LowWaterNotice& body) { hasher.add(body.next.value); }
 void add_body(io::Hasher& hasher, const Reminder& body) {
   hasher.add(body.life.value);
   add(hasher, body.entry);

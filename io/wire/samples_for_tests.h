@@ -106,6 +106,7 @@ inline PeerBody sample_body(Draw& draw, std::uint64_t which) {
     case 10: return TermRequest{};
     case 11: return TermReply{Incarnation(draw.u64()), draw.flag()};
     case 12: return Reminder{Incarnation(draw.u64()), {Term(draw.below(100)), Index(draw.below(1000))}};
+    case 13: return LowWaterNotice{TxnId(1 + draw.below(1000))};
     default: {
       ArchiveReply reply{draw.flag(), Index(draw.below(1000)), 0, {}, {}};
       if (reply.snapshot) {
@@ -127,15 +128,15 @@ inline PeerMessage sample_message(Draw& draw, std::uint64_t which) {
   return message;
 }
 
-// Every body once, then some at random.
-inline PeerBatch sample_batch(std::uint64_t seed) {
+// Each of the first so many bodies once, then some at random.
+inline PeerBatch sample_batch(std::uint64_t seed, std::uint64_t bodies = std::variant_size_v<PeerBody>) {
   Draw draw(seed);
   PeerBatch batch;
-  for (std::uint64_t which = 0; which < std::variant_size_v<PeerBody>; ++which) {
+  for (std::uint64_t which = 0; which < bodies; ++which) {
     batch.messages.push_back(sample_message(draw, which));
   }
   for (std::uint64_t left = draw.below(6); left > 0; --left) {
-    const std::uint64_t which = draw.below(std::variant_size_v<PeerBody>);
+    const std::uint64_t which = draw.below(bodies);
     batch.messages.push_back(sample_message(draw, which));
   }
   return batch;

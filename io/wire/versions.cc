@@ -24,12 +24,14 @@ std::string disagreement(Versions node, Versions caller) {
 
 bool knows(std::uint32_t version, const PeerMessage& message) {
   if (version < kTellsTime && message.wall.ns != 0) return false;
+  if (version < kTellsLowWater && std::holds_alternative<LowWaterNotice>(message.body)) return false;
   if (version >= kTellsOfSpace) return true;
   const auto* reply = std::get_if<AppendReply>(&message.body);
   return reply == nullptr || !reply->lacks_space;
 }
 
-PeerMessage said_in(std::uint32_t version, PeerMessage message) {
+std::optional<PeerMessage> said_in(std::uint32_t version, PeerMessage message) {
+  if (version < kTellsLowWater && std::holds_alternative<LowWaterNotice>(message.body)) return std::nullopt;
   auto* reply = std::get_if<AppendReply>(&message.body);
   if (version < kTellsOfSpace && reply != nullptr) reply->lacks_space = false;
   if (version < kTellsTime) message.wall = {};

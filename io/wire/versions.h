@@ -6,12 +6,13 @@
 //
 //   1  everything else
 //   2  AppendReply.lacks_space
-//   3  PeerMessage.wall
+//   3  PeerMessage.wall, LowWaterNotice
 //
 // To clients all are the same.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "node/message.h"
@@ -33,6 +34,7 @@ inline constexpr Versions kVersions{1, 3};
 // The first versions in which peers do so.
 inline constexpr std::uint32_t kTellsOfSpace = 2;
 inline constexpr std::uint32_t kTellsTime = 3;
+inline constexpr std::uint32_t kTellsLowWater = 3;
 
 // The highest that both speak; 0: there is none.
 [[nodiscard]] std::uint32_t agreed(Versions one, Versions other);
@@ -41,7 +43,7 @@ inline constexpr std::uint32_t kTellsTime = 3;
 
 // Has this version all that the message says?
 [[nodiscard]] bool knows(std::uint32_t version, const PeerMessage& message);
-// The message as this version can say it.
-[[nodiscard]] PeerMessage said_in(std::uint32_t version, PeerMessage message);
+// The message as this version can say it; nothing: not at all.
+[[nodiscard]] std::optional<PeerMessage> said_in(std::uint32_t version, PeerMessage message);
 
 }  // namespace reel::wire

@@ -23,8 +23,8 @@ TEST(ProtocolVersions, TheHighestThatBothSpeakCounts) {
 
 // Each kind of message as a build of the first version wrote it.
 PeerBatch first_version() {
-  PeerBatch batch = sample_batch(1);
-  for (PeerMessage& message : batch.messages) message = said_in(1, std::move(message));
+  PeerBatch batch = sample_batch(1, 13);
+  for (PeerMessage& message : batch.messages) message = said_in(1, std::move(message)).value();
   return batch;
 }
 
@@ -45,6 +45,11 @@ TEST(ProtocolVersions, AnOlderOneIsSaidAsItWas) {
   EXPECT_FALSE(knows(2, timed));
   EXPECT_TRUE(knows(3, timed));
   EXPECT_EQ(said_in(2, timed), full);
+  PeerMessage notice;
+  notice.body = LowWaterNotice{TxnId(4)};
+  EXPECT_FALSE(knows(2, notice));
+  EXPECT_EQ(said_in(2, notice), std::nullopt);
+  EXPECT_EQ(said_in(3, notice), notice);
   std::uint64_t sum = 0;
   for (const PeerMessage& message : first_version().messages) {
     EXPECT_TRUE(knows(1, message));

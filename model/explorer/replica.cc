@@ -70,6 +70,7 @@ struct BodyWords {
   void operator()(const ArchiveRequest&) const { REEL_CHECK(false); }
   void operator()(const ArchiveReply&) const { REEL_CHECK(false); }
   void operator()(const Reminder&) const { REEL_CHECK(false); }
+  void operator()(const LowWaterNotice&) const { REEL_CHECK(false); }
   void operator()(const FetchReply& reply) const {
     for (const Entry& entry : reply.entries) put_identity(entry.identity, words);
   }

@@ -73,7 +73,8 @@ bool is_plausible_body(const PeerMessage&, const ArchiveReply&) { return false; 
 bool is_plausible_body(const PeerMessage&, const FetchReply&) { return true; }
 bool is_plausible_body(const PeerMessage&, const TermRequest&) { return true; }
 bool is_plausible_body(const PeerMessage&, const TermReply&) { return true; }
-bool is_plausible_body(const PeerMessage&, const Reminder&) { return false; }  // the host's alone
+bool is_plausible_body(const PeerMessage&, const Reminder&) { return false; }        // the host's alone
+bool is_plausible_body(const PeerMessage&, const LowWaterNotice&) { return false; }  // likewise
 
 }  // namespace
 
@@ -131,7 +132,8 @@ void Core::on(const Received& input, Output& out) {
   std::visit(
       [&]<class Body>(const Body& body) {
         constexpr bool kIsTheHosts = std::is_same_v<Body, ArchiveRequest> ||
-                                     std::is_same_v<Body, ArchiveReply> || std::is_same_v<Body, Reminder>;
+                                     std::is_same_v<Body, ArchiveReply> || std::is_same_v<Body, Reminder> ||
+                                     std::is_same_v<Body, LowWaterNotice>;
         if constexpr (!kIsTheHosts) receive(input.from, input.message, body, out);
       },
       input.message.body);
