@@ -4,6 +4,7 @@
 
 #include "io/ports/assert.h"
 #include "node/group.h"
+#include "node/retention.h"
 
 namespace reel::node {
 namespace {
@@ -121,6 +122,11 @@ const char* Group::why_needless(const segments::Damage& damage, const Context& c
   // Nobody can mend what the cluster has dropped, and retention waits for a segment that may never follow.
   const TxnId mark = low_water(context.cluster);
   if (mark > TxnId() && written.next_id <= mark) return "group.dropped_damage_goes";
+  // What precedes the first transaction nobody needs, so whoever came by a snapshot has not fetched it: it was asked for in vain.
+  if (damage.file.index <= mend_behind_.entry) {
+    const auto empty = unneeded_segments(context.archive, id_, core_.base().index, TxnId());
+    if (std::ranges::find(empty, damage.file) != empty.end()) return "group.empty_damage_goes";
+  }
   // A catch-up cuts history where others do, and may have brought all that a broken file held under another name.
   const Index last = damage.last_or(written.entry.index);
   const bool brought =

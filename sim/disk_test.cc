@@ -379,6 +379,20 @@ TEST(Disk, AHoleTakesSpaceWhenItIsWritten) {
   EXPECT_EQ(bench.create("b", 1, 2).status, DiskStatus::no_space);
 }
 
+TEST(Disk, OneThatFillsHasRoomAgainForWhatIsRemoved) {
+  // It could be full from the start; or stay so until its directory is synced, which no file system does.
+  Bench bench;
+  bench.durable_file(16);
+  bench.disk.set_faults({.full = true, .room_bytes = 4 * kSectorBytes});
+  EXPECT_EQ(bench.create("b", 5, 2).status, DiskStatus::no_space);
+  EXPECT_EQ(bench.create("b", 4, 3).status, DiskStatus::ok);
+  EXPECT_EQ(bench.write(0, page_of('x', 16)).status, DiskStatus::ok);
+  bench.run(Bench::request(DiskVerb::remove, 0, "a"));
+  EXPECT_EQ(bench.create("c", 1, 4).status, DiskStatus::no_space) << "it is still open";
+  bench.run(Bench::request(DiskVerb::close, 1));
+  EXPECT_EQ(bench.create("c", 16, 5).status, DiskStatus::ok);
+}
+
 TEST(Disk, MemoryIsGivenBack) {
   // Removed files and overwritten pages could pile up over a long run.
   Bench bench;

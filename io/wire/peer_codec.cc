@@ -374,8 +374,10 @@ void add_body(io::Hasher& hasher, const ArchiveReply& body) {
 std::size_t size_of(const PeerBatch& batch) {
   std::size_t bytes = kFrameHeaderBytes + 4;
   for (const PeerMessage& message : batch.messages) {
-    const bool short_one =
-        std::holds_alternative<TermRequest>(message.body) || std::holds_alternative<TermReply>(message.body);
+    const bool short_one = std::holds_alternative<TermRequest>(message.body) ||
+                           std::holds_alternative<TermReply>(message.body) ||
+                           std::holds_alternative<TimeoutNow>(message.body) ||
+                           std::holds_alternative<LowWaterNotice>(message.body);
     bytes += kMessageBytes + (short_one ? 8 : 36);
     for (const Entry& entry : entries_of(message)) bytes += kEntryBytes + entry.payload.size();
     if (const auto* archive = std::get_if<ArchiveReply>(&message.body)) {
