@@ -409,8 +409,8 @@ struct NodeHealth {
   DiskCondition disk{};
   DiskWaits waits;
   LastStop last_stop;
-  io::Duration
-      clock_ahead{};  // its wall clock against most others', negative if behind; 0: near enough (quorum_clock.h)
+  // Its wall clock against most others', negative if behind; 0: near enough (quorum_clock.h).
+  io::Duration clock_ahead{};
   bool operator==(const NodeHealth&) const = default;
 };
 

@@ -324,8 +324,8 @@ bool Group::refuses_for_space(const Context& context) const {
 }
 
 // What a full disk has left is for the order that makes room. So clients get no further ahead of a quorum of disks that have space
-// than they may of the commit. That a peer has space proves nothing: one that is stuck cannot tell a new leader, and one that lags has
-// yet to write.
+// than they may of the commit. That a peer is not known to lack space proves nothing: one that is stuck may not have told a new leader
+// yet, and one that lags has yet to write.
 bool Group::waits_for_space(const Context& context) const {
   if (context.lacks_space) return true;  // for whoever leads next
   if (!any_peer_lacks_space()) return false;

@@ -7,7 +7,8 @@
 // - The *agreed time* is the latest that a majority of the clocks have reached; with an odd number, all heard, their median. A peer's
 //   clock is taken to go on from its last reading as this node's monotonic one does.
 // - time() is the own clock's, but no further than kTolerance from the agreed time.
-// - So no minority of wrong clocks makes it late by more than that; nor early, once a majority of right ones has been heard.
+// - So no minority of wrong clocks makes it late by more than that; nor early, once a majority of right ones has been heard, by more
+//   than their last messages were under way.
 // - Who has not heard a majority, and so leads nothing, knows no bound below its own clock. A peer whose release tells no time counts as
 //   agreeing with this node.
 //

@@ -215,6 +215,7 @@ class Disk {
   bool caches_for_an_earlier_life() const;
   // 4 KiB pages that hold memory, in both images; a page that is in both counts twice.
   std::uint64_t pages_held() const;
+  const DiskOptions& options() const { return options_; }
   void set_options(const DiskOptions& options) { options_ = options; }
 
  private:

@@ -287,19 +287,35 @@ TEST(Scenarios, FullDisksLeaveRoomForOrders) {
   }
 }
 
-// The second full disk was the leader's, so another node led. That one had not heard of the first, which was stuck and silent, and let
-// clients take what the second had left.
 TEST(Scenarios, DisksThatFillInTurnLeaveRoomForOrders) {
-  for_seeds_under_load([&](Cluster& cluster, Client& client, Load& load) {
-    const std::uint32_t leader = next_leader(cluster, client);
-    cluster.fill_disk(cluster.follower(1));
-    client.sleep(io::seconds(3));
-    cluster.fill_disk(leader);
-    while (client.append({.data = "more"}, 0, io::seconds(3)).has_value()) {
-    }
-    EXPECT_EQ(client.create_partitions(2, kSoon), 2u);
-    for (std::uint32_t node = 1; node <= 3; ++node) cluster.fill_disk(node, false);
-    load.stop = true;
+  // The second full disk was the leader's, so another node led. That one had yet to hear of the first, which was stuck, and let clients
+  // take what the second had left.
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .journal_writes = 128});
+    expect_run(cluster, [&](Client& client) {
+      const std::string large = noise(seed, 16'000);
+      const std::uint32_t leader = next_leader(cluster, client);
+      cluster.fill_disk(cluster.follower(1));
+      for (int i = 0; i < 40; ++i) commit(client, large);
+      cluster.fill_disk(leader);
+      while (client.append({.data = large}, 0, io::seconds(3)).has_value()) {
+      }
+      EXPECT_EQ(client.create_partitions(2, kSoon), 2u);
+    });
+  });
+}
+
+TEST(Scenarios, ALeaderWithSpaceSaysThatOthersHaveNone) {
+  // Its clients could wait for their timeouts, and never hear what to do.
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .journal_writes = 128});
+    expect_run(cluster, [&](Client& client) {
+      for (const std::uint32_t node : others_than(next_leader(cluster, client))) cluster.fill_disk(node);
+      while (client.append({.data = "more"}, 0, io::seconds(3)).has_value()) {
+      }
+      EXPECT_GT(cluster.seen("group.refuses_for_want_of_space"), 0u);
+      EXPECT_EQ(client.create_partitions(2, kSoon), 2u);
+    });
   });
 }
 

@@ -592,6 +592,7 @@ void Cluster::slow_disk(std::uint32_t node, std::int64_t factor) {
     *span = *span * factor;
   }
   disk.ns_per_kib *= factor;
+  disk.capacity_bytes = world_->world.disk(NodeId(node)).options().capacity_bytes;
   world_->world.disk(NodeId(node)).set_options(disk);
 }
 
@@ -605,7 +606,7 @@ void Cluster::fill_disk(std::uint32_t node, bool full, DiskFull refuses) {
 }
 
 void Cluster::limit_disk(std::uint32_t node, std::uint64_t bytes) {
-  sim::DiskOptions disk;
+  sim::DiskOptions disk = world_->world.disk(NodeId(node)).options();
   disk.capacity_bytes = bytes;
   world_->world.disk(NodeId(node)).set_options(disk);
 }
