@@ -29,9 +29,9 @@ def read_tree():
 
 
 class Copy:
-    def __init__(self, number, contents, sources):
+    def __init__(self, name, contents, sources):
         """contents: as read_tree() gives them. sources: those that will get a bug."""
-        self.tree = WORK / str(number)
+        self.tree = WORK / str(name)
         self.scratch = self.tree / "build"  # hunters run there, and leave their files
         self.scratch.mkdir(parents=True, exist_ok=True)
         self.contents = contents
