@@ -1,6 +1,7 @@
 #include "model/time_oracle.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 
 #include "io/ports/assert.h"
@@ -13,7 +14,7 @@ std::uint64_t seconds_of(std::int64_t ns) { return static_cast<std::uint64_t>(ns
 }  // namespace
 
 TimeOracle::TimeOracle(const std::vector<NodeId>& voters) {
-  REEL_CHECK(!voters.empty() && voters.size() <= 64);
+  REEL_CHECK(!voters.empty() && voters.size() <= kVotersMax);
   for (const NodeId node : voters) clocks_.push_back({node});
 }
 
@@ -47,11 +48,11 @@ void TimeOracle::elected(NodeId node, GroupId group, Term term) {
 
 // The others count as showing 0.
 std::int64_t TimeOracle::reached_by_majority(std::int64_t Clock::* reading, Nodes among) const {
-  std::vector<std::int64_t> readings;
-  readings.reserve(clocks_.size());
-  for (const Clock& clock : clocks_) readings.push_back((among & bit_of(clock)) != 0 ? clock.*reading : 0);
-  std::ranges::sort(readings, std::greater());
-  return readings[readings.size() / 2];
+  std::array<std::int64_t, kVotersMax> readings{};
+  auto end = readings.begin();
+  for (const Clock& clock : clocks_) *end++ = (among & bit_of(clock)) != 0 ? clock.*reading : 0;
+  std::sort(readings.begin(), end, std::greater());
+  return readings[clocks_.size() / 2];
 }
 
 std::int64_t TimeOracle::latest() const {

@@ -26,7 +26,7 @@ class TimeOracle {
   // What a node's time may differ from the majority's (README.md), and a second for the transactions of one entry.
   static constexpr io::Duration kTolerance = io::seconds(11);
 
-  // At most 64.
+  // At most kVotersMax.
   explicit TimeOracle(const std::vector<NodeId>& voters);
 
   // First of all, in each step.

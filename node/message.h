@@ -174,8 +174,8 @@ struct PeerMessage {
   Incarnation
       incarnation;  // of the sender's life: what an earlier life acknowledged is void (recovery.md §4.6)
   PeerBody body;
-  io::WallTime
-      wall{};  // the sender's clock when this left, in (0, kWallMax] (quorum_clock.h); 0: its release does not tell
+  // The sender's clock when this left, in (0, kWallMax] (quorum_clock.h); 0: its release does not tell.
+  io::WallTime wall{};
   bool operator==(const PeerMessage&) const = default;
 };
 
