@@ -120,13 +120,12 @@ class AssertionWatch {
 };
 thread_local AssertionWatch* AssertionWatch::current_ = nullptr;
 
+// In the id of a call that did not come through the server, which counts its own from 1.
+constexpr std::uint64_t kOfTheWorld = std::uint64_t{1} << 63;
+
 class NoNetwork final : public io::Network {
  public:
   void send(io::NodeId, io::Parcel) override { REEL_CHECK(false && "a client has no peers"); }
-};
-class NoService final : public io::Service {
- public:
-  void reply(io::CallId, io::Parcel) override { REEL_CHECK(false && "nobody calls a client"); }
 };
 class NoRemote final : public io::Remote {
  public:
@@ -180,7 +179,7 @@ struct RpcMachine::Loop {
 };
 
 // In the order in which they may die, the last ones first; while the loop is the thread's.
-struct RpcMachine::Inside {
+struct RpcMachine::Inside final : io::Service {
   Inside(io::Ports& ports, const RpcMachineOptions& machine)
       : outside(ports),
         options(machine),
@@ -201,8 +200,14 @@ struct RpcMachine::Inside {
       for (const io::NodeId node : options.nodes) remote->set_address(node, address_of(node));
     }
     given.emplace(io::Ports{clock, options.serves ? static_cast<io::Network&>(*network) : no_network,
-                            ports.disk, options.serves ? static_cast<io::Service&>(*server) : no_service,
+                            ports.disk, *this,
                             options.serves ? static_cast<io::Remote&>(no_remote) : *remote});
+  }
+
+  void reply(io::CallId call, io::Parcel body) override {
+    REEL_CHECK(server != nullptr && "nobody calls a client");
+    if (call.value < kOfTheWorld) return server->reply(call, std::move(body));
+    outside.service.reply(io::CallId(call.value - kOfTheWorld), std::move(body));
   }
 
   class StreamDialer final : public real::Dialer {
@@ -221,7 +226,6 @@ struct RpcMachine::Inside {
   bool broken = false;  // an assertion has failed: nothing runs any more
   ProgramClock clock;
   NoNetwork no_network;
-  NoService no_service;
   NoRemote no_remote;
   StepReactor reactor;
   ByteStreams streams;
@@ -314,6 +318,14 @@ void RpcMachine::on_received(io::NodeId from, io::Parcel parcel) {
 
 void RpcMachine::on_peer_down(io::NodeId peer, io::ConnectionId) {
   step([&](io::Host&) { inside_->streams.peer_down(peer); });
+}
+
+void RpcMachine::on_call(io::CallId call, io::Rights rights, io::Parcel body) {
+  step([&](io::Host& program) { program.on_call(call + kOfTheWorld, rights, std::move(body)); });
+}
+
+void RpcMachine::on_call_cancelled(io::CallId call) {
+  step([&](io::Host& program) { program.on_call_cancelled(call + kOfTheWorld); });
 }
 
 }  // namespace reel::harness

@@ -52,6 +52,9 @@ class RpcMachine final : public io::Host {
   void on_received(io::NodeId from, io::Parcel parcel) override;
   void on_peer_up(io::NodeId, io::ConnectionId) override {}  // who is connected, the adapters find out
   void on_peer_down(io::NodeId peer, io::ConnectionId) override;
+  // Calls of the world itself, as fault programs make them (mischief.h), go to the program past the adapters.
+  void on_call(io::CallId call, io::Rights rights, io::Parcel body) override;
+  void on_call_cancelled(io::CallId call) override;
 
  private:
   struct Loop;
