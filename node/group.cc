@@ -549,6 +549,23 @@ bool Group::rests() const {
          !bodies_arrived_;
 }
 
+Group::Footprint Group::footprint() const {
+  const std::size_t to_leader = queue_.size() + waiters_.size() + restoring_.size() + read_contexts_.size() +
+                                (coordinator_ ? coordinator_->calls() : 0);
+  std::uint64_t bytes_read = 0;
+  std::uint64_t largest = 0;
+  for (const auto& [index, body] : read_cache_) {
+    bytes_read += body.size();
+    largest = std::max<std::uint64_t>(largest, body.size());
+  }
+  return {.calls = to_leader + feeds_.size() + lookups_.size() + reads_ready_.size(),
+          .calls_to_leader = to_leader,
+          .sessions_in_flight = overlay_.sessions(),
+          .first_in_tail = core_.last_index() + 1 - tail_.size(),
+          .bytes_read = bytes_read - largest,
+          .loading = is_loading()};
+}
+
 GroupStatus Group::status() const {
   GroupStatus status;
   status.group = id_;

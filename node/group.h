@@ -233,6 +233,16 @@ class Group {
   std::size_t queued() const { return queue_.size(); }
   // Messages that wait until what they promise is durable.
   std::size_t held() const { return held_.size(); }
+  // What it keeps in memory for others, for whoever looks for leaks: counted anew, in O(bodies that were read back).
+  struct Footprint {
+    std::size_t calls = 0;            // without an answer; appends and resolves also when they are cancelled
+    std::size_t calls_to_leader = 0;  // of them: what only a leader can go on with
+    std::size_t sessions_in_flight = 0;  // of entries that are not applied
+    Index first_in_tail;                 // from there on the log's bodies are at hand
+    std::uint64_t bytes_read = 0;        // of other bodies that are, but for the largest
+    bool loading = false;                // it has no state that it could answer from
+  };
+  Footprint footprint() const;
   // When the timer fires; kNever if it is not set.
   io::Instant timer(raft::Timer timer) const { return deadlines_[static_cast<std::size_t>(timer)]; }
   // The message of the error that stopped this group, if one did.

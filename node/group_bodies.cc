@@ -62,8 +62,9 @@ void Group::forget_from(Index index) {
 void Group::evict() {
   const bool all = REEL_BUGGIFY(options_.rare, "group.tail_forgotten", core_.last_index().value);
   const std::uint64_t bytes_max = all ? 0 : std::min(options_.cache_bytes, memory_bytes_);
-  // What is to be applied soon stays; not while there is no state to apply it to.
-  const Index last = is_loading() ? core_.durable_index() : std::min(state_.applied(), core_.durable_index());
+  // What is to be applied soon stays; not while there is no state to apply it to, or a damaged entry before it.
+  const bool stands = is_loading() || core_.fault_at(state_.applied() + 1) != nullptr;
+  const Index last = stands ? core_.durable_index() : std::min(state_.applied(), core_.durable_index());
   while (tail_.size() > 1 && tail_bytes_ > bytes_max && tail_first_ <= last) {
     tail_bytes_ -= tail_.front().whole().size();
     tail_.pop_front();

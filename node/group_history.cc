@@ -63,6 +63,7 @@ bool Group::load_state(Context& context) {
     auto [live, trailing] = reader_->take();
     reader_.reset();
     take_state(std::move(live), std::move(trailing), snapshot, context);
+    wake_feeds();
   }
   return true;
 }

@@ -6,6 +6,7 @@
 
 #include "io/ports/assert.h"
 #include "node/group.h"
+#include "node/retention.h"
 
 namespace reel::node {
 namespace {
@@ -14,6 +15,10 @@ namespace {
 std::size_t count_from(Index entry, const std::vector<segments::Summary>& snapshots) {
   return static_cast<std::size_t>(std::ranges::count_if(
       snapshots, [entry](const segments::Summary& one) { return one.end.entry.index >= entry; }));
+}
+
+bool has_transactions(const segments::Summary& segment) {
+  return segment.begin.next_id < segment.end.next_id;
 }
 
 }  // namespace
@@ -57,9 +62,18 @@ Index Group::last_before(TxnId mark, const Context& context) const {
     if (state_.entry_of(state_.first_id()) < holds_last) return Index(holds_last.value - 1);
   }
   const auto end = context.archive.end(id_);
-  if (!end || end->next_id > mark) return Index();
-  const segments::Summary newest = context.archive.files(id_, segments::FileKind::segment).back();
-  return newest.begin.next_id < newest.end.next_id ? newest.end.entry.index : Index();
+  if (end && end->next_id <= mark) {
+    const segments::Summary newest = context.archive.files(id_, segments::FileKind::segment).back();
+    if (has_transactions(newest)) return newest.end.entry.index;
+  }
+  // After a start the state places nothing before its snapshot, and the log may begin behind an older one.
+  Index last;
+  for (std::size_t i = 0; i < kSegmentsAtOnce; ++i) {
+    const segments::Summary* segment = context.archive.segment(id_, i);
+    if (segment == nullptr || segment->end.next_id > mark) break;
+    if (has_transactions(*segment)) last = segment->end.entry.index;
+  }
+  return last > core_.base().index ? last : Index();
 }
 
 // What is in it is so old that no follower lacks it but one that was away. Or the log's time is ahead, perhaps by years, and tells nothing.

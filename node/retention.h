@@ -15,7 +15,8 @@
 //
 // A partition with little traffic would not fill a segment for weeks, and keep everything in its log. Unless bytes are its only limit
 // - its marks also go up to what its log still holds, and each node packs that early, lets its log begin behind it, and with that its
-//   newest segment be followed by another one (group_trimming.cc); if there is nothing to follow, the leader appends an empty entry;
+//   newest segment be followed by another one (group_trimming.cc); if there is nothing to follow, the leader appends an empty entry,
+//   and a follower whose segment ends later than the leader's does without;
 // - with an age limit, whatever is older than a quarter of it is packed, so that no segment holds young and old together.
 // Both happen no more often than trim_pause() says. So what is older than `age_max` is gone when half of that has passed again, or
 // twenty looks if that is longer, and the time that packing takes; and it costs each node four or five small segments and two saved

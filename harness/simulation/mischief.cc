@@ -58,7 +58,7 @@ ClusterMischief::ClusterMischief(sim::World& world, const MischiefOptions& optio
                                  std::function<node::Driver*(io::NodeId)> driver)
     : world_(world), options_(options), driver_(std::move(driver)) {
   add_machine(world, options.self, io::Rights::read | io::Rights::append | io::Rights::admin);
-  add_machine(world, options.powerless, io::Rights::none);
+  add_machine(world, options.powerless, io::Rights::read);
 }
 
 void ClusterMischief::call(io::NodeId from, io::NodeId to, ClientCall body) {

@@ -32,7 +32,7 @@ namespace reel::harness {
 
 struct MischiefOptions {
   io::NodeId self;               // its machine, a client's
-  io::NodeId powerless;          // another, whose calls have no rights at all
+  io::NodeId powerless;          // another, which may only read
   std::uint32_t partitions = 1;  // of the cluster
   bool writes = true;            // to partition 1; false where its readers know every writer
   std::uint32_t call_bytes_max = kAppendCallBytesMax;  // nodes refuse more (GroupOptions)
@@ -60,11 +60,14 @@ class ClusterMischief final : public sim::Mischief {
   std::uint64_t kind_of(const io::Parcel& parcel) const override;
   std::vector<sim::Rewritten> as_of_a_later_version(const sim::Disk& disk, std::uint64_t draw) override;
 
+  // Whoever is asked, the order goes to the leader: an operator would follow the hint.
+  void order(const ClientCall& body);
+  // From which orders come.
+  io::NodeId machine() const { return options_.self; }
+
  private:
   void call(io::NodeId from, io::NodeId to, ClientCall body);
   void send(io::NodeId from, io::NodeId to, io::Parcel body);
-  // Whoever is asked, the order goes to the leader: an operator would follow the hint.
-  void order(const ClientCall& body);
   void garbage(io::NodeId node, std::uint64_t draw);
   bool truncate(io::Duration length);
   void limit_history(const std::vector<GroupId>& groups, const HistoryLimits& limits);

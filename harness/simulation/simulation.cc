@@ -7,6 +7,8 @@
 #include "harness/simulation/forgetting.h"
 #include "harness/simulation/rolling_upgrade.h"
 #include "harness/simulation/rpc_machine.h"
+#include "harness/simulation/service_watch.h"
+#include "harness/simulation/state_contents.h"
 #include "harness/simulation/stopping.h"
 #include "harness/simulation/workloads/bank_operation.h"
 #include "io/wire/limits.h"
@@ -85,6 +87,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   }
   noticed_ = std::make_unique<Noticed>(world().counters(), shape_.rare_seed != 0 || priorities_ != nullptr);
   situations_ = std::make_unique<Situations>(voters_);
+  service_watch_ = std::make_unique<ServiceWatch>();
   add_step_observer(this);
   world().add_observer(this);
   world().counters().set_listener(this);
@@ -282,7 +285,7 @@ void Simulation::on_firing(sim::FaultKind kind, std::uint32_t machine) {
   situations_->struck(kind, world().id_of(machine), world().time());
 }
 
-void Simulation::on_step(const node::Node& node, const io::Now&, const node::Event&,
+void Simulation::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
                          const node::Effects& effects) {
   for (const node::Note& note : effects.notes) {
     const auto moment = moment_of(node, note);
@@ -293,6 +296,10 @@ void Simulation::on_step(const node::Node& node, const io::Now&, const node::Eve
     if (std::string_view(mark->name) == "group.no_snapshot_can_be_read") lost_its_state(node.stamp().node);
   }
   situations_->on_step(node, world().time());
+  if (auto found = bad_service_ ? std::nullopt : service_watch_->on_step(node, now, event, effects)) {
+    bad_service_ = model::violation(found->oracle, found->sentence, "; it was node ", node.stamp().node,
+                                    ", in event ", world().events());
+  }
   if (rest_watch_) rest_watch_->on_step(node, effects, world().time());
   if (!node.findings().newest_first().empty()) found_damage(node);
   if (++steps_ % kStepsPerStatus == 0 || effects.halt) judge_status(node);
@@ -417,6 +424,7 @@ RunReport Simulation::run() {
     rest();
     if (!over()) judge_replicas();
   }
+  if (!over()) judge_service();
   RunReport report;
   report.seed = options_.seed;
   report.failure = world().failure();
@@ -515,6 +523,18 @@ void Simulation::judge() {
     if (!verdict.known) noticed_->marked(kUndecidedMark, world().time());
   }
   judge_transactions();
+  cluster_->check();
+}
+
+// Last of all: the same bug may well lose data later in the run, and that says more.
+void Simulation::judge_service() {
+  if (bad_service_) oracles().complain(bad_service_->oracle, bad_service_->sentence);
+  for (GroupId id(1); settled_ && id.value <= total_; ++id) {
+    const node::Group* group = driver(core_.front())->node().group(id);
+    if (const char* lost = group == nullptr ? nullptr : lost_by_a_snapshot(*group, shape_.node.group.log))
+      oracles().complain("snapshot-loss",
+                         "a snapshot of group " + std::to_string(id.value) + " would change its " + lost);
+  }
   cluster_->check();
 }
 

@@ -42,6 +42,7 @@
 namespace reel::harness {
 
 struct RpcMachineOptions;
+class ServiceWatch;
 
 // Of a run whose clients' history the checker of linearizability gave up on: only the oracles have judged it.
 inline constexpr std::string_view kUndecidedMark = "harness.history_undecided";
@@ -118,7 +119,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
     restart,
     streams,
     new_disk,
-    keeps_an_hour
+    keeps_an_hour,
+    last_limit
   };
   static sim::ChoiceKey key(Drawn place, NodeId node, std::uint64_t counter = 0) {
     return {sim::Choice::harness, static_cast<std::uint32_t>(place), static_cast<std::uint32_t>(node.value),
@@ -164,6 +166,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void judge();
   void judge_replicas();
   void judge_transactions();
+  void judge_service();
   void judge_status(const node::Node& node);
   void found_damage(const node::Node& node);
   void lost_its_state(NodeId node);
@@ -209,7 +212,11 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
 
   // simulation_rest.cc
   void rest();
-  bool come_to_rest();
+  bool rests_after_power_loss();
+  void drop_all_history();
+  // What else has to come about, as RestWatch::unrest says it.
+  using Unrest = std::function<std::optional<std::string>()>;
+  bool come_to_rest(const Unrest& also = {});
   std::optional<std::string> first_unrest();
 
   SimulationOptions options_;
@@ -226,6 +233,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<Noticed> noticed_;
   std::unique_ptr<Situations> situations_;
   std::optional<RestWatch> rest_watch_;  // in the third phase
+  std::unique_ptr<ServiceWatch> service_watch_;
+  std::optional<model::Violation> bad_service_;  // the first that it has found
   sim::Ledger ledger_;
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;

@@ -1,6 +1,8 @@
 // The third phase, of some runs: every node comes back, one that is beyond mending with a new disk, and the cluster must come to rest (rest_watch.h). Then all of
-// it loses its power, and must do so once more: what has healed has healed on the disks.
+// it loses its power, and must do so once more: what has healed has healed on the disks. In half of them an operator then drops all
+// history, and it must go.
 #include <algorithm>
+#include <utility>
 
 #include "harness/simulation/simulation.h"
 
@@ -27,6 +29,30 @@ const DiskFinding* overlooked_damage(const node::Node& node, std::uint64_t journ
   return nullptr;
 }
 
+const cluster::ClusterState& cluster_state_of(const node::Node& node) {
+  return node.group(kClusterGroup)->coordinator()->state();
+}
+
+std::optional<std::string> imbalance(const node::Node& witness, const std::vector<NodeId>& nodes) {
+  const std::vector<GroupStatus> groups = witness.status().groups;
+  const auto led_by = [&](NodeId node) { return std::ranges::count(groups, node, &GroupStatus::leader); };
+  const auto [idle, busy] = std::ranges::minmax(nodes, {}, led_by);
+  if (led_by(busy) <= led_by(idle) + 1) return std::nullopt;
+  return "leaders are not spread; node " + std::to_string(busy.value) + " has " +
+         std::to_string(led_by(busy)) + " partitions";
+}
+
+// What shares a segment with a transaction that is kept, stays.
+std::optional<std::string> history_before(TxnId mark, const node::Node& node, GroupId id) {
+  const GroupStatus group = node.status().groups.at(id.value - 1);
+  const bool has_risen = cluster_state_of(node).low_water(id) >= mark;
+  if (has_risen && (group.first_kept >= mark || mark < group.high_water)) return std::nullopt;
+  return std::string(has_risen ? "dropped history stays" : "a low-water mark does not rise") + "; node " +
+         std::to_string(node.stamp().node.value) + " keeps group " + std::to_string(id.value) +
+         " from transaction " + std::to_string(group.first_kept.value) + ", not from " +
+         std::to_string(mark.value);
+}
+
 }  // namespace
 
 void Simulation::rest() {
@@ -37,7 +63,13 @@ void Simulation::rest() {
   }
   core_ = voters_;
   faults_->widen(healed());
-  if (!come_to_rest() || obstacle_to(sim::FaultKind::node_restart_all, options_) != nullptr) return;
+  if (!come_to_rest()) return;
+  if (obstacle_to(sim::FaultKind::node_restart_all, options_) == nullptr && !rests_after_power_loss()) return;
+  const bool may_drop = obstacle_to(sim::FaultKind::admin_truncate, options_) == nullptr;
+  if (may_drop && world().decisions().one_in(key(Drawn::last_limit, NodeId()), 2)) drop_all_history();
+}
+
+bool Simulation::rests_after_power_loss() {
   sim::CrashOrder order{.restart_after = kPowerReturns};
   order.disk.power = true;
   order.disk.loss = obstacle_to(sim::FaultKind::disk_crash_loss, options_) == nullptr;
@@ -47,17 +79,52 @@ void Simulation::rest() {
     journal_files[id] = driver(id)->node().journal_file();
     world().crash(id, order);
   }
-  if (!come_to_rest()) return;
+  // Not before: a node that has lost what it was given is passed over for minutes.
+  const auto unbalanced = [this] {
+    return is_gentle() ? imbalance(driver(core_.front())->node(), core_) : std::nullopt;
+  };
+  if (!come_to_rest(unbalanced)) return false;
   for (const auto& [id, journal_file] : journal_files) {
     if (const DiskFinding* found = overlooked_damage(driver(id)->node(), journal_file))
-      return world().fail("rest", "rest",
-                          "a node that was whole finds damage after a restart; " + found->what + ", in " +
-                              found->file + " of node " + std::to_string(id.value));
+      world().fail("rest", "rest",
+                   "a node that was whole finds damage after a restart; " + found->what + ", in " +
+                       found->file + " of node " + std::to_string(id.value));
   }
+  return !over();
+}
+
+// All that reader groups have read: by its end, or by an age if no clock is behind it. An order that meets no leader is given again.
+void Simulation::drop_all_history() {
+  std::vector<NodeId> machines = healed();
+  machines.push_back(mischief_->machine());
+  faults_->widen(machines);
+  std::map<GroupId, std::pair<HistoryLimits, TxnId>> orders;
+  const node::Node& any = driver(core_.front())->node();
+  for (GroupId id(1); const node::Group* group = any.group(id); ++id) {
+    const TxnId mark = std::min(group->state().next_id(), cluster_state_of(any).read_by_all(id));
+    const bool is_past = std::ranges::all_of(core_, [&](NodeId node) {
+      return std::cmp_less(group->state().last_time(), world().now_at(node).wall.ns);
+    });
+    const bool by_age = is_past && world().decisions().one_in(key(Drawn::last_limit, NodeId(), id.value), 2);
+    orders[id] = {by_age ? HistoryLimits{0, io::seconds(1)} : HistoryLimits{0, {}, false, mark}, mark};
+  }
+  const auto undropped = [&]() -> std::optional<std::string> {
+    std::optional<std::string> unrest;
+    for (const auto& [id, order] : orders) {
+      const auto& [limits, mark] = order;
+      if (cluster_state_of(driver(core_.front())->node()).limits_of(id) != limits)
+        mischief_->order(RetentionCall{id, limits});
+      for (const NodeId node : core_) {
+        if (!unrest) unrest = history_before(mark, driver(node)->node(), id);
+      }
+    }
+    return unrest;
+  };
+  if (come_to_rest(undropped)) noticed_->marked("harness.history_is_gone", world().time());
 }
 
 // False: the run is over, or waits for an operator.
-bool Simulation::come_to_rest() {
+bool Simulation::come_to_rest(const Unrest& also) {
   rest_watch_.emplace(journal_bytes_kept_, shape_.rare_seed != 0);
   io::Duration opening;
   for (const NodeId id : core_) {
@@ -70,7 +137,8 @@ bool Simulation::come_to_rest() {
     wait(kRestLook);
     if (!over()) settle();
     if (over() || !settled_) return false;
-    const std::optional<std::string> unrest = first_unrest();
+    std::optional<std::string> unrest = also ? also() : std::nullopt;
+    if (!unrest) unrest = first_unrest();
     if (!unrest) break;
     if (world().time() < end) continue;
     if (!is_left_to_an_operator())

@@ -209,6 +209,11 @@ void Coordinator::on_cancelled(std::span<const io::CallId> calls) {
   std::erase_if(waiters_, [&](const auto& waiter) { return is_one(waiter.second.call); });
 }
 
+std::size_t Coordinator::calls() const {
+  const auto without_caller = std::ranges::count(queue_, io::CallId(), &Queued::call);
+  return waiters_.size() + queue_.size() - static_cast<std::size_t>(without_caller);
+}
+
 // ---- leading
 
 void Coordinator::raise_low_water(const std::vector<LowWater>& marks) {

@@ -78,6 +78,8 @@ class Coordinator {
   // Leadership ended: nothing more is proposed, and whoever waits is told.
   void follow(Answers& out);
   void on_cancelled(std::span<const io::CallId> calls);  // in order
+  // That wait for their answers. O(commands that are not proposed yet).
+  std::size_t calls() const;
   // What is before these transactions is to be dropped, if no reader group needs it. Nothing happens while earlier marks wait
   // to be proposed: then it is said again.
   void raise_low_water(const std::vector<LowWater>& marks);
