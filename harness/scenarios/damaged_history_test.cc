@@ -57,6 +57,29 @@ TEST(Scenarios, WhatRotsHereAndIsDroppedElsewhereIsLeftBehind) {
   }
 }
 
+// After a start the state places nothing before its snapshot: the node could not tell that this body was dropped, and asked for ever.
+TEST(Scenarios, WhatRotsBeforeTheStateAndIsDroppedIsLeftBehind) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 4096, .cache_bytes = 1});
+    expect_run(cluster, [&](Client& client) {
+      for (std::uint64_t i = 0; i < 600; ++i) commit(client, noise(i));
+      const std::uint32_t node = cluster.follower(1);
+      const std::uint64_t first = cluster.log_begins(node);
+      cluster.crash(node);
+      ASSERT_TRUE(client.drop_before(first + 70));
+      client.sleep(kSoon);
+      ASSERT_TRUE(client.drop_before(0));  // with a limit, it would trim its log anyway
+      for (std::uint64_t i = first; i < first + 30; ++i)
+        ASSERT_GT(cluster.rot(node, noise(i).substr(100, 20)), 0u);
+      cluster.restart(node);
+      wait_for(client, [&] { return cluster.seen("group.body_damaged") > 0; });
+      client.sleep(kSoon);
+      EXPECT_GT(cluster.log_begins(node), first + 70);
+      EXPECT_EQ(cluster.damaged(node), 0u);
+    });
+  });
+}
+
 // A snapshot had to wait for the end of a segment, which waited for such a body: the node never applied anything again.
 TEST(Scenarios, WhoCannotEndASegmentCatchesUpAllTheSame) {
   for_seeds([](std::uint64_t seed) {
