@@ -359,21 +359,35 @@ void Client::settle_members(const io::Now& now) {
 
 // ---- questions --------------------------------------------------------------------------------------------------
 
-void Client::ask(GroupId partition, ClientCall body, io::Instant deadline, io::Instant not_before,
-                 std::function<void(const Answer&)> done) {
+// That of a mounted partition is known, most often; else the nodes take turns.
+NodeId Client::likely_leader(GroupId partition) const {
+  const Partition* found = find(partition);
+  return found != nullptr ? found->submitter.target()
+                          : options_.nodes[(last_question_ + 1) % options_.nodes.size()];
+}
+
+// Of those who were silent, the latest comes last: so each gets its turn, however little time a question has.
+std::vector<NodeId> Client::nodes_to_ask(NodeId first) const {
+  std::vector<NodeId> nodes = options_.nodes;
+  std::ranges::rotate(nodes, std::ranges::find(nodes, first));
+  if (silences_.empty()) return nodes;
+  const io::Instant forgiven = ports_.clock.now().monotonic - kSilenceCounts;
+  std::ranges::stable_sort(nodes, {}, [&](NodeId node) {
+    const auto silence = silences_.find(node);
+    return silence == silences_.end() ? forgiven : std::max(forgiven, silence->second);
+  });
+  return nodes;
+}
+
+void Client::ask(NodeId first, ClientCall body, io::Instant deadline, io::Instant not_before, Answered done) {
   if (questions_.size() >= options_.questions_max) {
-    return done(std::unexpected(
-        error_of(ErrorCode::overloaded, "too many questions are unanswered: wait for some of them")));
+    return done(std::unexpected(error_of(ErrorCode::overloaded,
+                                         "too many questions are unanswered: wait for some of them")),
+                NodeId());
   }
   const std::uint64_t number = ++last_question_;
   QuestionOptions options;
-  options.nodes = options_.nodes;
-  // A mounted partition's leader is known, most often.
-  const Partition* found = find(partition);
-  const NodeId first =
-      found != nullptr ? found->submitter.target() : options_.nodes[number % options_.nodes.size()];
-  options.first = static_cast<std::size_t>(std::find(options_.nodes.begin(), options_.nodes.end(), first) -
-                                           options_.nodes.begin());
+  options.nodes = nodes_to_ask(first);
   options.body = std::move(body);
   options.deadline = deadline;
   options.not_before = not_before;
@@ -385,18 +399,23 @@ void Client::ask(GroupId partition, ClientCall body, io::Instant deadline, io::I
 void Client::high_water(GroupId partition, bool linearizable, io::Duration timeout,
                         std::function<void(std::expected<TxnId, CallError>)> done) {
   const io::Now now = ports_.clock.now();
-  ask(partition, HighWaterCall{partition, linearizable}, after(now, timeout), now.monotonic,
-      [done = std::move(done)](const Answer& answer) {
+  ask(likely_leader(partition), HighWaterCall{partition, linearizable}, after(now, timeout), now.monotonic,
+      [this, partition, done = std::move(done)](const Answer& answer, NodeId by) {
         if (!answer) return done(std::unexpected(answer.error()));
-        done(std::get<HighWaterResult>(*answer).high_water);
+        const TxnId end = std::get<HighWaterResult>(*answer).high_water;
+        if (Partition* mounted = find(partition)) {
+          mounted->reader.expect(end, by);
+          touched_.insert(partition);
+        }
+        done(end);
       });
 }
 
 void Client::query(GroupId partition, Bytes question, bool linearizable, io::Duration timeout,
                    std::function<void(std::expected<QueryResult, CallError>)> done) {
   const io::Now now = ports_.clock.now();
-  ask(partition, QueryCall{partition, linearizable, std::move(question)}, after(now, timeout), now.monotonic,
-      [done = std::move(done)](const Answer& answer) {
+  ask(likely_leader(partition), QueryCall{partition, linearizable, std::move(question)}, after(now, timeout),
+      now.monotonic, [done = std::move(done)](const Answer& answer, NodeId) {
         if (!answer) return done(std::unexpected(answer.error()));
         done(std::get<QueryResult>(*answer));
       });
@@ -406,8 +425,8 @@ void Client::resolve(GroupId partition, const SessionId& session, Sequence seque
                      io::Duration timeout,
                      std::function<void(std::expected<ResolveResult, CallError>)> done) {
   const io::Now now = ports_.clock.now();
-  ask(partition, ResolveCall{partition, session, Index(), sequence, burn}, after(now, timeout), now.monotonic,
-      [done = std::move(done)](const Answer& answer) {
+  ask(likely_leader(partition), ResolveCall{partition, session, Index(), sequence, burn}, after(now, timeout),
+      now.monotonic, [done = std::move(done)](const Answer& answer, NodeId) {
         if (!answer) return done(std::unexpected(answer.error()));
         done(std::get<ResolveResult>(*answer));
       });
@@ -416,28 +435,28 @@ void Client::resolve(GroupId partition, const SessionId& session, Sequence seque
 void Client::lookup(
     GroupId partition, TxnId id, io::Duration timeout,
     const std::function<void(std::expected<std::optional<CommittedRecord>, CallError>)>& done) {
-  look(partition, id, after(ports_.clock.now(), timeout), 0, done);
+  look(likely_leader(partition), partition, id, after(ports_.clock.now(), timeout), 0, done);
 }
 
-// A node that does not have it may only be behind. So the leader is asked whether it is there; if so, somebody has it.
-void Client::look(GroupId partition, TxnId id, io::Instant deadline, std::uint32_t round,
+// A node that does not have it may only be behind. So the leader is asked whether it is there; if so, for the transaction.
+void Client::look(NodeId first, GroupId partition, TxnId id, io::Instant deadline, std::uint32_t round,
                   const std::function<void(std::expected<std::optional<CommittedRecord>, CallError>)>& done) {
   const io::Now now = ports_.clock.now();
   const io::Duration pause =
       round == 0 ? io::Duration{0}
                  : backoff(Question::kPauseMin, Question::kPauseMax, round, options_.entropy.low);
-  const auto at_end = [this, partition, id, deadline, round, done](const Answer& answer) {
+  const auto at_end = [this, partition, id, deadline, round, done](const Answer& answer, NodeId leader) {
     if (!answer) return done(std::unexpected(answer.error()));
     if (id >= std::get<HighWaterResult>(*answer).high_water) return done(std::optional<CommittedRecord>());
-    look(partition, id, deadline, round + 1, done);
+    look(leader, partition, id, deadline, round + 1, done);
   };
-  ask(partition, TransactionCall{partition, id}, deadline, now.monotonic + pause,
-      [this, partition, id, deadline, done, at_end](const Answer& answer) {
+  ask(first, TransactionCall{partition, id}, deadline, now.monotonic + pause,
+      [this, partition, id, deadline, done, at_end](const Answer& answer, NodeId) {
         if (!answer) return done(std::unexpected(answer.error()));
         const auto& found = std::get<TransactionResult>(*answer).transaction;
         if (!found) {
-          return ask(partition, HighWaterCall{partition, true}, deadline, ports_.clock.now().monotonic,
-                     at_end);
+          return ask(likely_leader(partition), HighWaterCall{partition, true}, deadline,
+                     ports_.clock.now().monotonic, at_end);
         }
         const auto fault = fault_of(*found, id);
         if (!fault) return done(found);
@@ -446,7 +465,7 @@ void Client::look(GroupId partition, TxnId id, io::Instant deadline, std::uint32
 }
 
 void Client::settle_questions(const io::Now& now) {
-  std::vector<std::pair<std::function<void(const Answer&)>, Answer>> answered;
+  std::vector<Asked> answered;
   for (auto at = questions_.begin(); at != questions_.end();) {
     at->second.question.pump(now, calls_);
     own_new_calls({{}, at->first, 0});
@@ -454,10 +473,10 @@ void Client::settle_questions(const io::Now& now) {
       ++at;
       continue;
     }
-    answered.emplace_back(std::move(at->second.done), *at->second.question.answer());
+    answered.push_back(std::move(at->second));
     at = questions_.erase(at);
   }
-  for (const auto& [done, answer] : answered) done(answer);
+  for (const auto& [question, done] : answered) done(*question.answer(), question.target());
 }
 
 // ---- the end ----------------------------------------------------------------------------------------------------
@@ -503,6 +522,7 @@ void Client::on_reply(io::CallId call, io::Parcel body) {
   if (!body.is<ClientReply>()) return on_call_failed(call);
   const auto owner = owners_.extract(call);
   if (owner.empty()) return;
+  silences_.erase(owner.mapped().asked);
   const ClientReply& reply = body.get<ClientReply>();
   const io::Now now = ports_.clock.now();
   if (owner.mapped().question != 0) {
@@ -513,7 +533,9 @@ void Client::on_reply(io::CallId call, io::Parcel body) {
       member->membership.on_reply(call, reply, now, calls_);
     }
   } else if (Partition* partition = find(owner.mapped().partition)) {
-    if (!partition->submitter.on_reply(call, reply, now, calls_)) {
+    if (partition->submitter.on_reply(call, reply, now, calls_)) {
+      partition->reader.expect(partition->submitter.high_water(), owner.mapped().asked);
+    } else {
       partition->reader.on_reply(call, reply, now, calls_);
     }
     touched_.insert(partition->group);
@@ -579,7 +601,7 @@ void Client::pump() {
     member->membership.pump(now, calls_);
     own_new_calls({{}, 0, member->number});
   }
-  send();
+  send(now);
   set_alarm(now);
   pumping_ = false;
 }
@@ -600,12 +622,15 @@ void Client::pump_partition(Partition& partition, const io::Now& now) {
   if (next != io::kNever) deadlines_.emplace(next, partition.group);
 }
 
-void Client::own_new_calls(const Owner& owner) {
+void Client::own_new_calls(Owner owner) {
   const std::vector<OutgoingCall>& calls = calls_.calls();
-  for (; owned_ < calls.size(); ++owned_) owners_.emplace(calls[owned_].call, owner);
+  for (; owned_ < calls.size(); ++owned_) {
+    owner.asked = calls[owned_].to;
+    owners_.emplace(calls[owned_].call, owner);
+  }
 }
 
-void Client::send() {
+void Client::send(const io::Now& now) {
   REEL_ASSERT(owned_ == calls_.calls().size());
   owned_ = 0;
   std::vector<OutgoingCall> calls;
@@ -613,7 +638,8 @@ void Client::send() {
   std::vector<io::CallId> cancels;
   cancels.swap(calls_.cancels());
   for (const io::CallId cancelled : cancels) {
-    owners_.erase(cancelled);
+    const auto owner = owners_.extract(cancelled);
+    if (owner && owner.mapped().question != 0) silences_[owner.mapped().asked] = now.monotonic;
     ports_.remote.cancel(cancelled);
   }
   for (OutgoingCall& outgoing : calls) {

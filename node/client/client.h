@@ -10,6 +10,9 @@
 // - A flush ends well only when every submission from before it has ended, in the way it asked for.
 // - What a lookup calls absent was above a linearizable high-water mark that was read after the lookup began.
 //
+// A node that is silent, or cut off from the others, holds up neither views nor questions for long. A view that lacks what an answer has
+// told of turns to who gave that answer (Reader::expect), and so does a lookup; whoever has left a question unanswered is asked last.
+//
 // Order within a turn, for each partition: outcomes, then transactions; then reader groups. Callbacks run on the thread of the
 // host; they may call anything here, but for `execute`, `on_conflict` and `partition_of`, which may call nothing. A
 // std::exception out of `apply` or `dead_letter` counts as a failed application; out of any other callback it is a
@@ -184,6 +187,8 @@ class Client final : public io::Host {
   static constexpr io::Duration kTurnMax = io::milliseconds(5);
   // Skips that are remembered, so that an answer which comes late is told the truth about its transaction.
   static constexpr std::size_t kSkipsMax = 1024;
+  // For so long a node that has left a question unanswered is asked last, unless it answers something.
+  static constexpr io::Duration kSilenceCounts = io::seconds(60);
 
   struct Partition {
     Partition(GroupId id, const SubmitterOptions& submitting, const ReaderOptions& reading, Applier view)
@@ -206,9 +211,10 @@ class Client final : public io::Host {
     SubmitId submit;
     SubmitOutcome outcome;  // once it is committed
   };
+  using Answered = std::function<void(const Answer&, NodeId by)>;
   struct Asked {
     Question question;
-    std::function<void(const Answer&)> done;
+    Answered done;
   };
   struct Flush {
     bool applied = false;
@@ -231,6 +237,7 @@ class Client final : public io::Host {
     GroupId partition;
     std::uint64_t question = 0;
     std::uint64_t member = 0;
+    NodeId asked{};
   };
 
   Partition* find(GroupId partition);
@@ -257,13 +264,14 @@ class Client final : public io::Host {
 
   // ---- sending
   void pump_partition(Partition& partition, const io::Now& now);
-  void own_new_calls(const Owner& owner);
-  void send();
+  void own_new_calls(Owner owner);
+  void send(const io::Now& now);
   void set_alarm(const io::Now& now);
 
-  void ask(GroupId partition, ClientCall body, io::Instant deadline, io::Instant not_before,
-           std::function<void(const Answer&)> done);
-  void look(GroupId partition, TxnId id, io::Instant deadline, std::uint32_t round,
+  NodeId likely_leader(GroupId partition) const;
+  std::vector<NodeId> nodes_to_ask(NodeId first) const;
+  void ask(NodeId first, ClientCall body, io::Instant deadline, io::Instant not_before, Answered done);
+  void look(NodeId first, GroupId partition, TxnId id, io::Instant deadline, std::uint32_t round,
             const std::function<void(std::expected<std::optional<CommittedRecord>, CallError>)>& done);
 
   io::Ports& ports_;
@@ -285,6 +293,7 @@ class Client final : public io::Host {
 
   std::map<std::uint64_t, Asked> questions_;
   std::uint64_t last_question_ = 0;
+  std::map<NodeId, io::Instant> silences_;  // when each has last left a question unanswered
   std::vector<Flush> flushes_;
 
   bool turning_ = false;

@@ -740,5 +740,45 @@ TEST(ClientMember, IsGoneWhenItsClientIsClosed) {
   EXPECT_TRUE(bench.client.closed());
 }
 
+TEST(Client, WhoLeftAQuestionUnansweredIsAskedLastForAWhile) {
+  // A client that only reads learns of no leader: each of its questions could begin at the same dead node, or never again there.
+  Bench bench;
+  bench.mount();
+  const auto ask_in_vain = [&] {
+    bench.client.high_water(kFirst, true, io::milliseconds(100), [](const auto&) {});
+    bench.client.pump();
+    const NodeId asked = bench.take<HighWaterCall>().value().to;
+    bench.pass(io::milliseconds(100));
+    return asked.value;
+  };
+  for (const std::uint64_t node : {1, 2, 3, 1}) EXPECT_EQ(ask_in_vain(), node);
+  bench.pass(io::seconds(60));
+  EXPECT_EQ(ask_in_vain(), 1u);
+}
+
+TEST(Client, AViewThatLagsTurnsOnceToWhoKnowsMore) {
+  // It could sit out its long poll at a node that is cut off; or, over a slow link, give up each call before its answer has come.
+  Bench bench;
+  bench.mount();
+  EXPECT_EQ(bench.take<FeedCall>().value().to, NodeId(1));
+  const auto hear_from = [&](NodeId leader, TxnId end) {
+    bench.client.high_water(kFirst, true, io::seconds(1), [](const auto&) {});
+    bench.client.pump();
+    CallError elsewhere = error_of(ErrorCode::not_leader, "ask another");
+    elsewhere.hint = leader;
+    bench.reply(bench.take<HighWaterCall>(), elsewhere);
+    bench.reply(bench.take<HighWaterCall>(), HighWaterResult{end});
+  };
+  hear_from(NodeId(3), TxnId(1));
+  bench.pass(Reader::kLagMax / 2);
+  EXPECT_FALSE(bench.take<FeedCall>());
+  bench.pass(Reader::kLagMax / 2);
+  EXPECT_EQ(bench.take<FeedCall>().value().to, NodeId(3));
+  EXPECT_EQ(bench.cluster.cancelled, 1u);
+  hear_from(NodeId(2), TxnId(2));
+  bench.pass(Reader::kLagMax * 4);
+  EXPECT_FALSE(bench.take<FeedCall>());
+}
+
 }  // namespace
 }  // namespace reel::client::client_test

@@ -19,6 +19,7 @@ Reader::Reader(const ReaderOptions& options)
 
 void Reader::pump(const io::Now& now, Calls& out) {
   if (failure_ || has_news()) return;  // asks again when the application has taken what came
+  mind_lag(now, out);
   if (call_.value != 0) {
     if (expires_ > now.monotonic) return;
     out.cancel(call_);
@@ -45,6 +46,26 @@ void Reader::pump(const io::Now& now, Calls& out) {
   expires_ = now.monotonic + feed.wait + timeout_.of(answer_bytes());
 }
 
+void Reader::expect(TxnId end, NodeId node) {
+  if (end <= expected_.end) return;
+  expected_.end = end;
+  expected_.node = static_cast<std::size_t>(std::ranges::find(options_.nodes, node) - options_.nodes.begin());
+  REEL_ASSERT(expected_.node < options_.nodes.size());
+}
+
+void Reader::mind_lag(const io::Now& now, Calls& out) {
+  const bool is_there = target_ == expected_.node && call_.value != 0;
+  const bool lags = next_ < expected_.end && !expected_.was_asked;
+  expected_.by = lags ? std::min(expected_.by, now.monotonic + kLagMax) : io::kNever;
+  if (expected_.by > now.monotonic) return;
+  expected_.by = io::kNever;
+  if (is_there) return;
+  expected_.was_asked = true;
+  close(out);
+  target_ = expected_.node;
+  resume_at_ = now.monotonic;
+}
+
 bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& now, Calls&) {
   if (call.value == 0 || call != call_) return false;
   call_ = io::CallId(0);
@@ -62,6 +83,7 @@ bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& 
     failures_ = 0;
     if (has_news()) {
       timeout_.succeeded(left);
+      expected_ = {expected_.end, expected_.node};
     } else {
       // Nothing new here. That node may be cut off from those who know more: let another one answer next.
       turn_to_next();
@@ -192,7 +214,7 @@ bool Reader::accept(const log::Transaction& transaction) {
 
 io::Instant Reader::deadline() const {
   if (failure_ || has_news()) return io::kNever;
-  return call_.value != 0 ? expires_ : resume_at_;
+  return std::min(expected_.by, call_.value != 0 ? expires_ : resume_at_);
 }
 
 }  // namespace reel::client

@@ -52,6 +52,10 @@ class Reader {
   bool on_reply(io::CallId call, const ClientReply& reply, const io::Now& now, Calls& out);
   bool on_failed(io::CallId call, const io::Now& now, Calls& out);
   io::Instant deadline() const;
+  // `node` has applied all before `end`. A long poll at a node that is silent, or cut off from the others, looks like an idle log: so
+  // if nothing comes for kLagMax, that node is asked. Once for each position, or a slow link would never bring anything.
+  static constexpr io::Duration kLagMax = io::milliseconds(250);
+  void expect(TxnId end, NodeId node);
   // Nothing more is wanted: no call stays behind.
   void close(Calls& out);
 
@@ -112,6 +116,7 @@ class Reader {
   void fall_back(const io::Now& now);
   void was_silent();
   void turn_to_next();
+  void mind_lag(const io::Now& now, Calls& out);
 
   ReaderOptions options_;
   CallTimeout timeout_;
@@ -130,6 +135,12 @@ class Reader {
     std::uint32_t turns_left = 0;
   };
   std::vector<Silence> silences_;  // by node
+  struct Expected {
+    TxnId end;
+    std::size_t node = 0;
+    io::Instant by = io::kNever;
+    bool was_asked = false;  // since something came
+  } expected_;
   std::uint32_t failures_ = 0;
   bool answered_ = false;
   bool truncated_ = false;

@@ -167,6 +167,7 @@ void Submitter::finish(SubmitId id, SubmitOutcome outcome) {
   if (request.number.sequence.value > 0) numbered_.erase(request.number);
   drop_record(request);
   requests_.erase(found);
+  if (outcome.kind == Kind::committed) high_water_ = std::max(high_water_, outcome.id + 1);
   outcomes_.push_back(std::move(outcome));
 }
 
@@ -218,6 +219,7 @@ void Submitter::refused(SubmitId id, Request& request, const Refusal& refusal, c
   request.exposed = false;
   request.repeated = false;
   request.needs = view_behind(refusal);
+  high_water_ = std::max(high_water_, request.needs + 1);
   request.due = now.monotonic + backoff(options_.retry_min, options_.retry_max, request.refusals - 1,
                                         io::keyed_hash(options_.seed, {kRetry, id.value}));
   const bool behind = !applied_ || *applied_ < request.needs;

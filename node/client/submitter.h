@@ -168,6 +168,8 @@ class Submitter {
   const std::optional<CallError>& failure() const { return failure_; }
   const Repeats& repeats() const { return repeats_; }
   NodeId target() const { return options_.nodes[target_]; }
+  // All before it is committed, as answers have told: its own transactions, and those that they have met.
+  TxnId high_water() const { return high_water_; }
 
  private:
   using Kind = SubmitOutcome::Kind;
@@ -271,6 +273,7 @@ class Submitter {
   bool opening_ = false;
   std::vector<SubmitOutcome> outcomes_;
   std::optional<TxnId> applied_;
+  TxnId high_water_;
   SubmitId last_;
   std::uint64_t bytes_ = 0;
 
