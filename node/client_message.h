@@ -50,7 +50,7 @@ struct FeedCall {
   GroupId group;
   TxnId from;
   std::uint32_t bytes_max = 0;  // credit, of payload or records; at least one entry or record is sent
-  io::Duration wait;            // long poll: answer at the latest after this, empty if nothing came
+  io::Duration wait;            // long poll: the answer is empty if nothing has come by then
   std::uint64_t from_time = 0;  // HLC nanoseconds; 0: from any time
   FeedFilter filter{};
   // For who copies a log. Entries that only burn requests take no id, so a reader by ids misses those between two answers. With this

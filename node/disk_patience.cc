@@ -2,6 +2,7 @@
 
 #include <bit>
 #include <numeric>
+#include <utility>
 
 #include "io/ports/assert.h"
 
@@ -27,6 +28,7 @@ void DiskPatience::look(io::Instant now, Lsn durable, Lsn last) {
   const io::Duration seen = std::min(now - looked_at_, heartbeat_ * kHeartbeatsLate);
   since_ = since_ + (now - looked_at_ - seen);
   looked_at_ = now;
+  if (std::exchange(was_awaited_, unanswered_ > 0)) silence_ = silence_ + seen;
   if (now - halved_at_ >= kHalvedEvery) {
     for (std::uint32_t& count : waits_of_) count /= 2;
     halved_at_ = now;
@@ -38,6 +40,13 @@ void DiskPatience::look(io::Instant now, Lsn durable, Lsn last) {
   waits_ = last > durable;
   since_ = now;
   overtaken_at_ = io::kNever;
+}
+
+void DiskPatience::answered() {
+  REEL_ASSERT(unanswered_ > 0);
+  --unanswered_;
+  was_awaited_ = false;
+  silence_ = {};
 }
 
 void DiskPatience::remember(io::Duration wait) {

@@ -9,6 +9,8 @@
 // And only if others are better: if a quorum had something in half the time that this disk needs for it. Three disks that hang
 // together are no reason to move.
 //
+// Reads may hang while nothing waits to be durable. So it also tells of a disk that has answered nothing at all for as long as the limit.
+//
 // Memory: two hundred bytes. Cost: O(1).
 #pragma once
 
@@ -33,6 +35,9 @@ class DiskPatience {
   void look(io::Instant now, Lsn durable, Lsn last);
   // Something is committed that this disk does not hold, as of the last look(). Say it each time.
   void overtaken() { overtaken_at_ = std::min(overtaken_at_, looked_at_); }
+  // Of all requests to the disk.
+  void asked(std::size_t requests) { unanswered_ += requests; }
+  void answered();
 
   // So long has nothing become durable, as of the last look(), although somebody waits for it.
   io::Duration waited() const { return waits_ ? looked_at_ - since_ : io::Duration{0}; }
@@ -41,6 +46,7 @@ class DiskPatience {
   bool is_lost() const { return waited() >= patience_ && overtaken_at_ - since_ <= waited() / 2; }
   // Nobody bears more, whatever was usual.
   bool is_at_its_limit() const { return waited() >= most_; }
+  bool is_silent() const { return silence_ >= most_; }
   // Those that have ended, but for disks that hung.
   DiskWaits waits() const;
 
@@ -64,6 +70,9 @@ class DiskPatience {
   io::Instant overtaken_at_ = io::kNever;  // for the first time since then
   Lsn durable_;
   bool waits_ = false;
+  std::size_t unanswered_ = 0;
+  bool was_awaited_ = false;  // at the last look, and it has not answered since
+  io::Duration silence_{};
 };
 
 }  // namespace reel::node

@@ -136,5 +136,23 @@ TEST(DiskPatience, TellsHowLongItWaits) {
   EXPECT_TRUE(is_told(io::milliseconds(900), disk.patience.waits().p999));
 }
 
+// Could a disk pass for silent that was not asked, that answers something else, or whose process stood still?
+TEST(DiskPatience, SilenceIsWaitingForAnyAnswer) {
+  Disk disk;
+  disk.idle(kMost * 2);
+  disk.patience.asked(2);
+  disk.idle(kMost * 3 / 4);
+  EXPECT_FALSE(disk.patience.is_silent());
+  disk.patience.answered();
+  disk.idle(kMost * 3 / 4);
+  disk.now = disk.now + kMost;
+  disk.look();
+  EXPECT_FALSE(disk.patience.is_silent());
+  disk.idle(kMost / 2);
+  EXPECT_TRUE(disk.patience.is_silent());
+  disk.patience.answered();
+  EXPECT_FALSE(disk.patience.is_silent());
+}
+
 }  // namespace
 }  // namespace reel::node

@@ -290,6 +290,21 @@ void Group::mind_disk(Context& context) {
   if (lost) run(raft::DiskFailed{}, context);
 }
 
+// A leader that cannot read what it has to send or to apply holds everybody up, though nobody has more than it. No write need be under way
+// whose end would let it campaign again: so the core is told of the last one once more.
+void Group::mind_silent_disk(Context& context) {
+  if (std::exchange(left_silent_disk_, false)) return run(raft::AppendDurable{append_durable_}, context);
+  if (core_.role() != Role::leader || (waiting_sends_.empty() && state_.applied() == core_.commit())) return;
+  const auto is_another_here = [this](NodeId node) -> std::uint64_t {
+    const raft::Progress* peer = core_.progress_of(node);
+    return peer != nullptr && peer->recently_active && !peer->forgot ? 1 : 0;
+  };
+  if (raft::quorum_value(core_.configuration(), is_another_here) == 0) return;
+  note(NoteMark{"group.leaves_a_silent_disk"}, context);
+  left_silent_disk_ = true;
+  run(raft::DiskFailed{}, context);
+}
+
 // A leader whose disk is full refuses its clients, while others might not.
 void Group::mind_space(Context& context) {
   if (context.lacks_space) make_room("group.leaves_a_full_disk", context);
@@ -489,6 +504,7 @@ bool Group::pump(Context& context) {
   any |= end_pause(context);
   if (!appends_.empty() || !repairs_.empty() || !saves_.empty()) any |= collect_durability(context);
   mind_disk(context);
+  if (left_silent_disk_ != context.patience.is_silent()) mind_silent_disk(context);
   mind_space(context);
   mind_damage(context);
   if (!held_.empty()) any |= release_held(context);
@@ -508,15 +524,16 @@ bool Group::pump(Context& context) {
   if (!restoring_.empty()) any |= propose_restored(context);
   watch_disk(context);
   if (core_.role() == Role::leader) any |= propose(context);
+  const bool looks_for_bodies = bodies || fetch_at_ <= context.now.monotonic;
   if (core_.faults().empty()) {
     fetch_at_ = io::kNever;
   } else {
     any |= ask_for_bodies(context);
     look_for_loss(context);
   }
-  if (advanced || bodies || feed_deadline_ <= context.now.monotonic) wake_feeds();
+  if (advanced || looks_for_bodies || feed_deadline_ <= context.now.monotonic) wake_feeds();
   if (feeds_due_ > 0) any |= answer_feeds(context);
-  if (bodies && !lookups_.empty()) any |= answer_lookups(context);
+  if (looks_for_bodies && !lookups_.empty()) any |= answer_lookups(context);
   if (!reads_ready_.empty() || answers_at_ != io::kNever) any |= answer_reads(context);
   if (read_bytes_ > 0) trim_read_cache();
   return any;

@@ -275,6 +275,7 @@ class Group {
   struct WaitingFeed {
     io::CallId call;
     FeedCall feed;
+    io::Instant asked_at;
     io::Instant deadline;
   };
   // Of sealed files: payloads of transaction entries, and the entry up to which there are no others.
@@ -285,6 +286,7 @@ class Group {
   struct WaitingLookup {
     io::CallId call;
     TxnId id;
+    io::Instant asked_at;
   };
   struct WaitingRead {
     io::CallId call;
@@ -377,6 +379,7 @@ class Group {
   bool fire_timers(Context& context);
   bool end_pause(Context& context);
   void mind_disk(Context& context);
+  void mind_silent_disk(Context& context);
   void mind_space(Context& context);
   void mind_damage(Context& context);
   void make_room(const char* mark, Context& context);
@@ -523,6 +526,7 @@ class Group {
                        const std::vector<Bytes>& payloads, Context& context);
   std::expected<TxnId, segments::Lack> first_at(std::uint64_t time, Context& context);
   bool refuse_late(const WaitingFeed& waiting, Context& context) const;
+  bool refuse_damaged(io::CallId call, io::Instant asked_at, Index body, Context& context) const;
   bool refuse_lack(io::CallId call, std::optional<TxnId> id, segments::Lack lack, Context& context) const;
   bool refuse_dropped(io::CallId call, Context& context) const;
   bool is_dropped(segments::Lack lack, const Context& context) const;
@@ -571,7 +575,8 @@ class Group {
   std::map<NodeId, Space> spaces_;
 
   std::deque<QueuedCall> queue_;
-  std::deque<QueuedCall> taken_;  // from it, while an entry is put together
+  std::deque<QueuedCall> taken_;   // from it, while an entry is put together
+  bool left_silent_disk_ = false;  // and it has not answered yet
   bool was_writing_ = false;
   // What the disk has may be committed soon. kNever: nobody waits for that.
   io::Instant quorum_until_ = io::kNever;

@@ -48,7 +48,7 @@ void Group::on_feed(io::CallId call, const FeedCall& feed, Context& context) {
   const auto at = static_cast<std::uint64_t>(context.now.monotonic.ns);
   io::Duration wait = std::clamp(feed.wait, io::Duration{0}, options_.feed_wait_max);
   if (REEL_BUGGIFY(options_.rare, "group.feed_impatient", feed.from.value, at)) wait = {};
-  WaitingFeed waiting{call, feed, context.now.monotonic + wait};
+  WaitingFeed waiting{call, feed, context.now.monotonic, context.now.monotonic + wait};
   waiting.feed.bytes_max = std::clamp(feed.bytes_max, 1u, kFeedCallBytesMax);
   if (REEL_BUGGIFY(options_.rare, "group.feed_small", feed.from.value, at)) waiting.feed.bytes_max = 1;
   if (answer_feed(waiting, context)) return;
@@ -60,7 +60,10 @@ bool Group::answer_feed(WaitingFeed& waiting, Context& context) {
   FeedCall& feed = waiting.feed;
   if (is_loading()) return refuse_late(waiting, context);
   if (feed.from_time > 0) {
-    const auto first = first_at(feed.from_time, context);
+    auto first = first_at(feed.from_time, context);
+    // A reader whose filter has not matched yet still names its time, long after it has passed it.
+    if (!first && is_dropped(first.error(), context) && feed.from >= low_water(context.cluster))
+      first = feed.from;
     if (!first) return refuse_lack(waiting.call, std::nullopt, first.error(), context);
     feed.from = std::max(feed.from, *first);
     // Found for good: looking again would take another block, and a small cache has room for one of the two.
@@ -89,6 +92,16 @@ std::expected<TxnId, segments::Lack> Group::first_at(std::uint64_t time, Context
 bool Group::refuse_late(const WaitingFeed& waiting, Context& context) const {
   if (waiting.deadline > context.now.monotonic) return false;
   refuse(waiting.call, ErrorCode::unavailable, context);
+  return true;
+}
+
+// False: it waits for the body. A repair takes a round trip, and no reader is to hear of it; but this node may be cut off from those
+// who have the body, and the reader not.
+bool Group::refuse_damaged(io::CallId call, io::Instant asked_at, Index body, Context& context) const {
+  if (core_.fault_at(body) == nullptr || context.now.monotonic - asked_at < options_.election_timeout * 2)
+    return false;
+  note(NoteMark{"group.repair_is_overdue"}, context);
+  refuse(call, ErrorCode::unavailable, context);
   return true;
 }
 
@@ -145,7 +158,7 @@ bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
     const Bytes* body = body_of(at);
     if (body == nullptr) {
       want(at, context);
-      if (result.entries.empty()) return false;
+      if (result.entries.empty()) return refuse_damaged(waiting.call, waiting.asked_at, at, context);
       break;
     }
     bytes += body->size();
@@ -165,7 +178,7 @@ bool Group::answer_matches(WaitingFeed& waiting, Context& context) {
   const bool little = REEL_BUGGIFY(options_.rare, "group.feed_scans_little", feed.from.value);
   const std::uint64_t scan_max = little ? 0 : options_.feed_scan_bytes_max;
   bool enough = false;
-  bool missing = false;
+  std::optional<Index> missing;
   if (feed.from < state_.first_id()) {
     const auto history = read_history(feed.from, std::max<std::uint64_t>(scan_max, 1), context);
     if (!history) return refuse_lack(waiting.call, feed.from, history.error(), context);
@@ -182,7 +195,7 @@ bool Group::answer_matches(WaitingFeed& waiting, Context& context) {
     const Bytes* body = body_of(at);
     if (body == nullptr) {
       want(at, context);
-      missing = true;
+      missing = at;
       continue;
     }
     scanned += body->size();
@@ -199,7 +212,8 @@ bool Group::answer_matches(WaitingFeed& waiting, Context& context) {
   }
   if (selection.matches().empty() && !enough) {
     feed.from = selection.next();
-    if (missing || waiting.deadline > context.now.monotonic) return false;
+    if (missing) return refuse_damaged(waiting.call, waiting.asked_at, *missing, context);
+    if (waiting.deadline > context.now.monotonic) return false;
   }
   reply(waiting.call, result_of(selection, state_.next_id()), context);
   return true;
@@ -223,7 +237,7 @@ void Group::on_lookup(io::CallId call, const TransactionCall& wanted, Context& c
   if (feeds_.size() + lookups_.size() >= options_.feeds_waiting_max) {
     return refuse_overloaded(call, kReadAgain, context);
   }
-  const WaitingLookup waiting{call, wanted.id};
+  const WaitingLookup waiting{call, wanted.id, context.now.monotonic};
   if (!answer_lookup(waiting, context)) lookups_.push_back(waiting);
 }
 
@@ -245,7 +259,7 @@ bool Group::answer_lookup(const WaitingLookup& waiting, Context& context) {
     const Bytes* body = body_of(at);
     if (body == nullptr) {
       want(at, context);
-      return false;
+      return refuse_damaged(waiting.call, waiting.asked_at, at, context);
     }
     result.transaction = find_transaction(*body, waiting.id);
   }
@@ -288,7 +302,7 @@ bool Group::answer_feeds(Context& context) {
   return any;
 }
 
-// Whose time is up waits for a body, and is looked at when that comes.
+// Whose time is up waits for a body, and is looked at when that comes, or is asked for again.
 void Group::keep_waiting(const WaitingFeed& waiting, const Context& context) {
   if (waiting.deadline > context.now.monotonic) feed_deadline_ = std::min(feed_deadline_, waiting.deadline);
   feeds_.push_back(waiting);

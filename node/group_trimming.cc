@@ -17,10 +17,6 @@ std::size_t count_from(Index entry, const std::vector<segments::Summary>& snapsh
       snapshots, [entry](const segments::Summary& one) { return one.end.entry.index >= entry; }));
 }
 
-bool has_transactions(const segments::Summary& segment) {
-  return segment.begin.next_id < segment.end.next_id;
-}
-
 }  // namespace
 
 TxnId Group::low_water(const cluster::ClusterState* cluster) const {
@@ -64,14 +60,14 @@ Index Group::last_before(TxnId mark, const Context& context) const {
   const auto end = context.archive.end(id_);
   if (end && end->next_id <= mark) {
     const segments::Summary newest = context.archive.files(id_, segments::FileKind::segment).back();
-    if (has_transactions(newest)) return newest.end.entry.index;
+    if (newest.has_transactions()) return newest.end.entry.index;
   }
   // After a start the state places nothing before its snapshot, and the log may begin behind an older one.
   Index last;
   for (std::size_t i = 0; i < kSegmentsAtOnce; ++i) {
     const segments::Summary* segment = context.archive.segment(id_, i);
     if (segment == nullptr || segment->end.next_id > mark) break;
-    if (has_transactions(*segment)) last = segment->end.entry.index;
+    if (segment->has_transactions()) last = segment->end.entry.index;
   }
   return last > core_.base().index ? last : Index();
 }

@@ -80,12 +80,19 @@ Group* Node::find(GroupId id) {
 
 void Node::step(const io::Now& now, const Event& event, Effects& out) {
   if (halted_) return;
+  const std::size_t before = out.disk.requests().size();
+  on_event(now, event, out);
+  if (!halted_) patience_.asked(out.disk.requests().size() - before);
+}
+
+void Node::on_event(const io::Now& now, const Event& event, Effects& out) {
   if (const auto* boot = std::get_if<Boot>(&event)) return on_boot(*boot, out);
   REEL_ASSERT(booted_);
   if (out.wants_notes) {
     if (const char* sign = clocks_.look(now)) out.notes.push_back(NoteMark{sign});
   }
   if (const auto* done = std::get_if<DiskDone>(&event)) {
+    patience_.answered();
     on_disk(done->result, now, out);
   } else if (const auto* received = std::get_if<ReceivedParcel>(&event)) {
     if (serving_) {
@@ -276,7 +283,7 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
 // The cluster's log says that there are more.
 bool Node::lacks_groups() const {
   if (groups_.empty() || !groups_.front()->replayed()) return false;
-  return creating_ != groups_.size() || creating_ < groups_.front()->coordinator()->state().partitions();
+  return creating_ != groups_.size() || creating_ < cluster_state().partitions();
 }
 
 void Node::create_groups(Effects& out) {
@@ -820,7 +827,7 @@ StatusResult Node::status() const {
     status.findings.push_back(found.finding);
     status.findings.back().healed = is_healed(found.cause);
   }
-  if (!groups_.empty()) status.forced_at_s = groups_.front()->coordinator()->state().forced_at_s();
+  if (!groups_.empty()) status.forced_at_s = cluster_state().forced_at_s();
   for (const auto& group : groups_) {
     GroupStatus& one = status.groups.emplace_back(group->status());
     one.first_kept = first_kept(*group);

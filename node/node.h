@@ -125,7 +125,10 @@ class Node {
   const journal::Stamp& stamp() const { return stamp_; }
   StatusResult status() const;
   DiskReport disk_report() const;
+  const DiskPatience& disk_patience() const { return patience_; }
   const Findings& findings() const { return findings_; }
+  // As far as it has applied the log of partition 0, which it must have.
+  const cluster::ClusterState& cluster_state() const { return groups_.front()->coordinator()->state(); }
   const Group* group(GroupId id) const {
     return id.value == 0 || id.value > groups_.size() ? nullptr : groups_[id.value - 1].get();
   }
@@ -137,6 +140,7 @@ class Node {
   std::uint64_t refused() const { return refused_; }
 
  private:
+  void on_event(const io::Now& now, const Event& event, Effects& out);
   void on_boot(const Boot& boot, Effects& out);
   void on_order(const Event& event);
   void hear_time(const ReceivedParcel& received, const io::Now& now);

@@ -7,15 +7,18 @@
 namespace reel::node {
 namespace {
 
-// A follower's only segment, if its transactions are dropped and the log has nothing that could follow it. The leader appends an entry
-// only if its own segment needs one, and that may end earlier.
+// The only segment, if its transactions are dropped and nothing could follow it: a catch-up has left it behind a gap that is dropped, too;
+// or a follower's log ends with it. The leader appends an entry only if its own segment needs one, and that may end earlier.
 const segments::Summary* dead_end(const Group& group, const segments::Archive& archive, TxnId low_water) {
-  const raft::Core& core = group.core();
-  if (core.role() == Role::leader || core.last_index() > core.base().index) return nullptr;
   if (group.catching_up() || group.mends() || archive.segment(group.id(), 1) != nullptr) return nullptr;
   const segments::Summary* only = archive.segment(group.id(), 0);
-  if (only == nullptr || only->end.entry != core.base()) return nullptr;
-  return only->begin.next_id < only->end.next_id && only->end.next_id <= low_water ? only : nullptr;
+  if (only == nullptr || !only->has_transactions() || only->end.next_id > low_water) return nullptr;
+  const raft::Core& core = group.core();
+  const Index base = core.base().index;
+  if (only->end.entry.index < base)
+    return group.state().applied() >= base && group.state().first_id() <= low_water ? only : nullptr;
+  const bool ends_the_log = core.last_index() == base && only->end.entry == core.base();
+  return ends_the_log && core.role() != Role::leader ? only : nullptr;
 }
 
 }  // namespace
@@ -23,7 +26,7 @@ const segments::Summary* dead_end(const Group& group, const segments::Archive& a
 // A few partitions at a time: what lies before the low-water marks goes; if this node leads the cluster, marks go up.
 void Node::drop_history(const io::Now& now, Effects& out) {
   if (!serving_ || groups_.empty()) return;
-  const cluster::ClusterState& cluster = groups_.front()->coordinator()->state();
+  const cluster::ClusterState& cluster = cluster_state();
   const bool begins = retention_at_ == io::kNever;
   const bool drops = cluster.drops_history() || has_other_marks_;
   if (!drops && !begins) groups_.front()->forget_needs();
@@ -59,7 +62,7 @@ void Node::drop_history(const io::Now& now, Effects& out) {
 
 // True if there may be more.
 bool Node::drop_segments(Group& group, io::Duration look, Context& context) {
-  const cluster::ClusterState& cluster = groups_.front()->coordinator()->state();
+  const cluster::ClusterState& cluster = cluster_state();
   const TxnId low_water = group.low_water(&cluster);
   const HistoryLimits limits = cluster.limits_of(group.id());
   const std::int64_t packed_ns = context.now.wall.ns - trim_pause(limits, look).ns;
@@ -81,7 +84,7 @@ bool Node::drop_segments(Group& group, io::Duration look, Context& context) {
 // What was never here, since the log came back without it, is dropped as well: reader groups begin behind it. One that joined before
 // that was restored stays where it is, and is told that this is gone.
 TxnId Node::next_low_water(const Group& group, io::Duration look, const Context& context) {
-  const cluster::ClusterState& cluster = groups_.front()->coordinator()->state();
+  const cluster::ClusterState& cluster = cluster_state();
   const GroupId id = group.id();
   const io::WallTime earliest{context.now.wall.ns - context.now.wall_error.ns};
   const Beginning packed = beginning_by_segments(cluster, *archive_, id, group.core().base().index, earliest);
@@ -100,7 +103,8 @@ TxnId Node::next_low_water(const Group& group, io::Duration look, const Context&
     if (trim.mark > cluster.low_water(id) && trim.mark <= read_by_all)
       return std::max(next, std::min(trim.mark, held.allowed));  // it was said in vain
     const bool early = context.now.monotonic - trim.at < trim_pause(limits, look);
-    if (early && held.allowed != limits.before) return next;
+    const bool is_named = cluster.low_water(id) < limits.before && limits.before <= held.allowed;
+    if (early && !is_named) return next;
   }
   trims_[id] = {held.allowed, context.now.monotonic};
   return held.allowed;

@@ -163,9 +163,7 @@ TEST_F(RestoringTest, ALogWithoutItsBeginningHasTheSameIds) {
   };
   expect_late(to);
   // Reader groups begin where the log does.
-  const auto low_water = [&] {
-    return to.node().group(GroupId(1))->coordinator()->state().low_water(GroupId(1));
-  };
+  const auto low_water = [&] { return to.node().cluster_state().low_water(GroupId(1)); };
   EXPECT_TRUE(to.until([&] { return low_water() == TxnId(7); })) << to.halted;
   Alone next(to.disk.crash(std::vector(to.disk.units().size(), journal::TestDisk::Fate::kept)), 2);
   ASSERT_TRUE(next.until([&] { return next.leads(1); })) << next.halted;

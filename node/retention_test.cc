@@ -125,9 +125,7 @@ class RetentionTest : public testing::Test {
   bool begins_with(TxnId first) {
     return alone.until([&] { return status().first_kept == first; });
   }
-  TxnId low_water() const {
-    return alone.node().group(GroupId(1))->coordinator()->state().low_water(GroupId(1));
-  }
+  TxnId low_water() const { return alone.node().cluster_state().low_water(GroupId(1)); }
   GroupStatus status() const { return alone.node().status().groups.at(group.value - 1); }
 
   Alone alone;
@@ -304,6 +302,32 @@ TEST_F(QuietRetentionTest, WhatPrecedesAnOperatorsMarkGoesOnceItIsRead) {
   ASSERT_TRUE(begins_with(TxnId(4))) << alone.halted << status().first_kept.value;
   ASSERT_TRUE(alone.until([&] { return status().kept_for.empty(); })) << status().kept_for;
   EXPECT_EQ(low_water(), TxnId(4));
+}
+
+TEST_F(QuietRetentionTest, AnOperatorsMarkDoesNotWaitForTheTurnOfWhatWasRead) {
+  // What was read goes only now and then, and more than the operator names may have been read.
+  const MemberId ann{0, 1};
+  join(ann);
+  append(5);
+  report(ann, TxnId(1));
+  limit({0, {}, true});
+  ASSERT_TRUE(begins_with(TxnId(1))) << alone.halted;
+  report(ann, TxnId(5));
+  const io::Instant ordered = alone.time();
+  limit({0, {}, true, TxnId(3)});
+  ASSERT_TRUE(alone.until([&] { return low_water() >= TxnId(3); })) << alone.halted;
+  EXPECT_LT(alone.time() - ordered, options().retention_interval * 20);
+}
+
+TEST_F(QuietRetentionTest, ADroppedTimeStopsOnlyWhoHasNotPassedIt) {
+  // A reader that has missed nothing could be told that it has; or one that has, not.
+  append(5);
+  limit({0, {}, false, TxnId(3)});
+  ASSERT_TRUE(begins_with(TxnId(3))) << alone.halted;
+  EXPECT_EQ(ask<FeedResult>(FeedCall{group, TxnId(2), 4096, {}, 1}), nullptr);
+  const auto* rest = ask<FeedResult>(FeedCall{group, TxnId(3), 4096, {}, 1});
+  ASSERT_NE(rest, nullptr);
+  EXPECT_FALSE(rest->entries.empty());
 }
 
 }  // namespace

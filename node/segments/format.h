@@ -74,6 +74,7 @@ struct Summary {
   FileName name() const {
     return {group, kind, kind == FileKind::segment ? begin.entry.index + 1 : end.entry.index};
   }
+  bool has_transactions() const { return begin.next_id < end.next_id; }  // of a segment
   bool operator==(const Summary&) const = default;
 };
 
