@@ -534,6 +534,7 @@ void Faults::apply_disks() {
   for (const io::NodeId node : everybody_) {
     io::Duration extra;
     DiskFaults faults;
+    faults.full = contains(full_for_good_, node);
     for (std::size_t i = 0; i < states_.size(); ++i) {
       const FaultProgram& program = programs_[i];
       if (!states_[i].active || !is_disk_state(program.kind) || program.sites != Sites::none) continue;
@@ -602,6 +603,7 @@ void Faults::widen(std::span<const io::NodeId> core) {
 void Faults::mend(io::NodeId node) {
   world_.disarm(node);
   world_.disk(node).end_failures();
+  std::erase(full_for_good_, node);
   mend_clocks(node);
   world_.slow_down(node, {});
   world_.disk(node).stall_until(world_.time());
@@ -612,17 +614,36 @@ void Faults::mend(io::NodeId node) {
   ledger_.settle(node, LossClass::device);
 }
 
+// A gray failure (Huang et al., HotOS 2017): it goes on with its heartbeats, and has to see for itself that it is of no use. Only of a kind
+// that the storm had.
+bool Faults::breaks_disk_for_good(io::NodeId node) {
+  const auto is_drawn = [&](FaultKind kind) {
+    const ChoiceKey key{Choice::core, 4, static_cast<std::uint32_t>(node.value),
+                        static_cast<std::uint64_t>(kind)};
+    return std::ranges::count(programs_, kind, &FaultProgram::kind) > 0 && world_.decisions().one_in(key, 4);
+  };
+  if (is_drawn(FaultKind::disk_stall)) {
+    world_.disk(node).stall_until(io::kNever);
+    return true;
+  }
+  if (!is_drawn(FaultKind::disk_full)) return false;
+  full_for_good_.push_back(node);
+  return true;
+}
+
 // What is down or paused stays so. A healthy machine outside the core must not be what the core leans on: it
-// dies, hangs, is cut off, or is only heard, or only hears, or goes on as it is.
+// dies, hangs, is cut off, or is only heard, or only hears, or goes on as it is. Half of the cuts spare the clients: who
+// answers with what it once knew is harder to leave than who is silent.
 void Faults::break_for_good(io::NodeId node) {
   world_.cancel_boot(node);
-  if (!world_.running(node) || world_.paused(node)) return;
+  if (!world_.running(node) || world_.paused(node) || breaks_disk_for_good(node)) return;
   enum End : std::uint64_t { kGoesOn, kDies, kHangs, kIsolated, kMute, kDeaf, kEnds };
   const auto number = static_cast<std::uint32_t>(node.value);
   const std::uint64_t end = world_.decisions().below({Choice::core, 2, number, 0}, kEnds);
   if (end == kDies) world_.crash(node, CrashOrder{});
   if (end == kHangs) world_.pause(node);
-  for (const io::NodeId other : everybody_) {
+  const bool serves = end >= kIsolated && world_.decisions().one_in({Choice::core, 3, number, 0}, 2);
+  for (const io::NodeId other : serves ? world_.machines(MachineRole::node) : everybody_) {
     if (other == node) continue;
     if (end == kIsolated || end == kMute) cut_for_good_.emplace_back(node, other);
     if (end == kIsolated || end == kDeaf) cut_for_good_.emplace_back(other, node);

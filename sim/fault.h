@@ -257,6 +257,7 @@ class Faults {
   void power_off(io::NodeId node);
   DiskCrash disk_crash(io::NodeId node, const FaultProgram& program, std::uint64_t strike);
   bool active_on(FaultKind kind, io::NodeId node) const;
+  bool breaks_disk_for_good(io::NodeId node);
   void break_for_good(io::NodeId node);
   void open_links(std::span<const io::NodeId> core);
   void mend(io::NodeId node);
@@ -287,6 +288,7 @@ class Faults {
   io::Instant last_end_{INT64_MIN};
   Mischief* mischief_ = nullptr;
   std::vector<io::NodeId> everybody_;
+  std::vector<io::NodeId> full_for_good_;
   std::vector<std::pair<io::NodeId, io::NodeId>> cut_for_good_;  // from, to
   struct Swapped {
     io::NodeId a, b;

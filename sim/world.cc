@@ -597,7 +597,10 @@ bool World::deliver_disk(Machine& machine, EventSlot slot) {
   if (!machine.running || machine.life != event.life) return false;
   if (now_ < machine.disk.stalled_until()) {
     if (machine.disk.stall_begins_to_bite()) counters_.fire(FaultKind::disk_stall, machine.index);
-    schedule(machine.disk.stalled_until(), {Choice::tie, 3, machine.index, machine.disk_events++}, slot);
+    // One without an end may be given one.
+    const io::Instant end = machine.disk.stalled_until();
+    schedule(end == io::kNever ? now_ + io::seconds(1) : end,
+             {Choice::tie, 3, machine.index, machine.disk_events++}, slot);
     return true;
   }
   io::DiskResult result = machine.disk.complete(static_cast<std::uint32_t>(event.a));

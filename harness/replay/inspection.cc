@@ -182,7 +182,8 @@ std::string inspect(Simulation& simulation, NodeId machine) {
   const sim::Disk& disk = world.disk(machine);
   out += "disk: " + std::to_string(disk.in_flight()) + " operations in flight, " +
          std::to_string(disk.volatile_operations()) + " not synced";
-  if (disk.stalled_until() > world.time()) out += ", hangs until " + seconds_of(disk.stalled_until());
+  if (const io::Instant end = disk.stalled_until(); end > world.time())
+    out += end == io::kNever ? ", hangs for good" : ", hangs until " + seconds_of(end);
   out += "\n";
   for (const io::FileEntry& file : disk.files())
     out += "  " + file.name + " " + std::to_string(file.size) + " bytes\n";

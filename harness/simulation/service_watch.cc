@@ -169,8 +169,10 @@ ServiceWatch::Finding ServiceWatch::check_answer(const node::Node& node, const C
 
 ServiceWatch::Finding ServiceWatch::check_idle(const node::Node& node, const Call& call, io::Instant now) {
   const node::Group* group = group_read_by(node, call.body);
-  // A reader waits for the repair of a body, however long that takes, and hears of no error (`reel bench mend`).
-  if (group == nullptr || !group->core().faults().empty()) return std::nullopt;
+  if (group == nullptr) return std::nullopt;
+  const node::GroupOptions& options = node.options().group;
+  const io::Duration repair_max = options.election_timeout * 2 + options.heartbeat_interval;
+  if (!group->core().faults().empty() && now - call.asked_at <= repair_max) return std::nullopt;
   const auto* feed = call_in<FeedCall>(call.body);
   if (feed == nullptr)
     return model::violation("call-overdue", "an idle node holds a lookup in group ", group->id());

@@ -3,7 +3,7 @@
 //
 //   call-lost     a node holds fewer calls than it has yet to answer
 //   call-overdue  it holds a call that only a leader can go on with, and does not lead; or it has nothing to do, and holds a lookup, or a
-//                 feed whose time is up or whose transactions are there
+//                 feed whose time is up or whose transactions are there; the repair of a body may take two election timeouts
 //   call-answer   a second answer; an append above the limits that is not refused; an error without its advice; a feed that ends early and
 //                 empty, or exceeds its credit; a high-water mark that was not the node's while it had the call
 //   footprint     it keeps calls that are over, sessions or locks of what is applied, or more bodies than its caches may hold

@@ -5,6 +5,7 @@
 #include "harness/disk/provision.h"
 #include "harness/simulation/disk_survey.h"
 #include "harness/simulation/forgetting.h"
+#include "harness/simulation/leadership_watch.h"
 #include "harness/simulation/rolling_upgrade.h"
 #include "harness/simulation/rpc_machine.h"
 #include "harness/simulation/service_watch.h"
@@ -88,6 +89,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   noticed_ = std::make_unique<Noticed>(world().counters(), shape_.rare_seed != 0 || priorities_ != nullptr);
   situations_ = std::make_unique<Situations>(voters_);
   service_watch_ = std::make_unique<ServiceWatch>();
+  leadership_watch_ = std::make_unique<LeadershipWatch>(voters_.size());
   add_step_observer(this);
   world().add_observer(this);
   world().counters().set_listener(this);
@@ -296,9 +298,12 @@ void Simulation::on_step(const node::Node& node, const io::Now& now, const node:
     if (std::string_view(mark->name) == "group.no_snapshot_can_be_read") lost_its_state(node.stamp().node);
   }
   situations_->on_step(node, world().time());
-  if (auto found = bad_service_ ? std::nullopt : service_watch_->on_step(node, now, event, effects)) {
-    bad_service_ = model::violation(found->oracle, found->sentence, "; it was node ", node.stamp().node,
-                                    ", in event ", world().events());
+  if (!bad_service_) {
+    auto found = service_watch_->on_step(node, now, event, effects);
+    if (!found) found = leadership_watch_->on_step(node, now.monotonic, event, effects);
+    if (found)
+      bad_service_ = model::violation(found->oracle, found->sentence, "; it was node ", node.stamp().node,
+                                      ", in event ", world().events());
   }
   if (rest_watch_) rest_watch_->on_step(node, effects, world().time());
   if (!node.findings().newest_first().empty()) found_damage(node);
@@ -416,6 +421,7 @@ RunReport Simulation::run() {
   if (priorities_) world().at(io::Instant{kQuietStart.ns}, [this] { priorities_->start(); });
   storm();
   if (!over()) heal_and_settle();
+  if (!over() && settled_ && options_.mode == Mode::bounded) send_canaries();
   if (!over()) judge();
   // Only there does it show whether a node that nobody counted on has mended itself.
   const bool lost_much =

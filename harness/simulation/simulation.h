@@ -2,7 +2,8 @@
 //
 // Storm: faults on, clients at work. Then the ledger picks a core, everything in it heals, everything else stays
 // broken for ever, and the core must answer every request and agree within a bound (bounded mode); how many are still to come
-// then, the shape says. At the end the oracles look back at the whole run, and the clients' histories are judged on their own.
+// then, the shape says. Then it must be of use (simulation_canaries.cc). At the end the oracles look back at the whole run, and the
+// clients' histories are judged on their own.
 // Some runs then go on until the whole cluster rests (simulation_rest.cc).
 #pragma once
 
@@ -24,6 +25,7 @@
 #include "harness/simulation/traffic.h"
 #include "harness/simulation/workloads/backup_client.h"
 #include "harness/simulation/workloads/bank_client.h"
+#include "harness/simulation/workloads/canary.h"
 #include "harness/simulation/workloads/group_admin_client.h"
 #include "harness/simulation/workloads/group_client.h"
 #include "harness/simulation/workloads/list_client.h"
@@ -42,6 +44,7 @@
 namespace reel::harness {
 
 struct RpcMachineOptions;
+class LeadershipWatch;
 class ServiceWatch;
 
 // Of a run whose clients' history the checker of linearizability gave up on: only the oracles have judged it.
@@ -197,7 +200,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool operator_done() const;
   std::optional<Laggard> first_laggard() const;
   bool is_lost_in_core(GroupId group, TxnId next) const;
-  bool backup_needs_the_silent() const;
+  bool core_lacks_history() const;
   bool history_may_heal(NodeId node, GroupId group) const;
   bool history_may_grow(NodeId node, GroupId group) const;
   std::string who_waits() const;
@@ -209,6 +212,10 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool is_ruled_out_by_core(GroupId group, EntryId entry) const;
   bool is_whole_in_core(GroupId group, EntryId entry) const;
   void widen_core();
+
+  // simulation_canaries.cc
+  void send_canaries();
+  std::optional<std::string> unavailable() const;
 
   // simulation_rest.cc
   void rest();
@@ -234,7 +241,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<Situations> situations_;
   std::optional<RestWatch> rest_watch_;  // in the third phase
   std::unique_ptr<ServiceWatch> service_watch_;
-  std::optional<model::Violation> bad_service_;  // the first that it has found
+  std::unique_ptr<LeadershipWatch> leadership_watch_;
+  std::optional<model::Violation> bad_service_;  // the first that these two have found
   sim::Ledger ledger_;
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;
@@ -264,6 +272,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<OperatorMemory> operator_memory_;
   std::vector<std::unique_ptr<ViewMemory>> view_memories_;
   ViewTruth view_truth_;
+  std::map<NodeId, Canary> canaries_;  // by client
   std::vector<std::unique_ptr<QueryMemory>> query_memories_;
   std::unique_ptr<BackupMemory> backup_memory_;
   RareCounts rare_counts_{};

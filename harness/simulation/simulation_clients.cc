@@ -161,6 +161,7 @@ void Simulation::add_bank_clients() {
     plan.call_codec = &wire::kClientCallCodec;
     plan.self = NodeId(kFirstClient + clients_.size());
     plan.nodes = nodes_from_anywhere(plan.self);
+    plan.canary = &canaries_[plan.self];
     plan.operations = static_cast<std::uint32_t>(capped(shape_.bank_operations));
     plan.accounts = shape_.bank_accounts;
     plan.outstanding = shape_.bank_outstanding;
@@ -187,6 +188,7 @@ void Simulation::add_list_clients() {
     plan.call_codec = &wire::kClientCallCodec;
     plan.self = NodeId(kFirstClient + clients_.size());
     plan.nodes = nodes_from_anywhere(plan.self);
+    plan.canary = &canaries_[plan.self];
     plan.operations = static_cast<std::uint32_t>(capped(shape_.list_operations));
     plan.keys = shape_.list_keys;
     for (const CallLimits& limits : shape_.call_limits)
@@ -277,11 +279,13 @@ void Simulation::add_view_clients() {
     plan.self = NodeId(kFirstClient + clients_.size());
     plan.nodes = nodes_from_anywhere(plan.self);
     plan.partitions = shape_.view_partitions;
+    plan.canary = &canaries_[plan.self];
     plan.operations = static_cast<std::uint32_t>(capped(shape_.view_operations));
     plan.outstanding = shape_.view_outstanding;
     plan.durable = shape_.view_durable;
     plan.client = shape_.client;
     plan.client.rare = rare_.of({plan.self.value});
+    plan.is_gentle = is_gentle();
     plan.troubled = options_.setting != Setting::calm;
     plan.woke_at = [this, self = plan.self] { return world().woke_at(self); };
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.view_operations));

@@ -22,10 +22,6 @@ bool lacks_in_history(const segments::Archive& archive, GroupId group, Index ent
   });
 }
 
-TxnId low_water_of(const node::Node& node, GroupId group) {
-  return node.group(kClusterGroup)->coordinator()->state().low_water(group);
-}
-
 // nullptr: it is down, or has no segment of the group.
 const segments::Archive* history_of(const node::Driver* replica, GroupId group) {
   const segments::Archive* archive = replica == nullptr ? nullptr : replica->node().archive();
@@ -185,12 +181,12 @@ bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
   });
 }
 
-// A backup reads all that is kept.
-bool Simulation::backup_needs_the_silent() const {
-  if (!backup_memory_ || first_laggard()) return false;
+// Of all that is kept; asked only of a core that agrees.
+bool Simulation::core_lacks_history() const {
+  if (first_laggard()) return false;
   const node::Node& node = driver(core_.front())->node();
-  for (GroupId group(1); group.value <= total_; ++group) {
-    for (TxnId id = low_water_of(node, group); id < node.group(group)->state().next_id(); ++id) {
+  for (GroupId group(1); node.group(group) != nullptr; ++group) {
+    for (TxnId id = node.cluster_state().low_water(group); id < node.group(group)->state().next_id(); ++id) {
       if (is_lost_in_core(group, id)) return true;
     }
   }
@@ -200,7 +196,7 @@ bool Simulation::backup_needs_the_silent() const {
 // Has it damage in its segments that somebody in the core could mend?
 bool Simulation::history_may_heal(NodeId node, GroupId group) const {
   const std::vector<segments::Damage> damages = driver(node)->node().archive()->damages(group);
-  const TxnId mark = low_water_of(driver(node)->node(), group);
+  const TxnId mark = driver(node)->node().cluster_state().low_water(group);
   for (const segments::Damage& damage : damages) {
     if (damage.file.kind != segments::FileKind::segment) continue;
     if (damage.first == Index()) {
@@ -228,7 +224,7 @@ bool Simulation::history_may_heal(NodeId node, GroupId group) const {
 // Does it lack transactions before its first segment, or between its last one and its log, that somebody in the core could bring?
 bool Simulation::history_may_grow(NodeId node, GroupId group) const {
   const node::Node& here = driver(node)->node();
-  const TxnId mark = low_water_of(here, group);
+  const TxnId mark = here.cluster_state().low_water(group);
   const segments::Summary* oldest = here.archive()->segment(group, 0);
   const segments::Position begin = oldest == nullptr ? segments::Position{} : oldest->begin;
   const segments::Position end = here.archive()->end(group).value_or(segments::Position{});
@@ -272,7 +268,7 @@ void Simulation::settle() {
            is_lost_in_core(LogClientPlan().group, memory->position);
   };
   if (!done && !over() && bounded &&
-      (waits_for_the_silent() || backup_needs_the_silent() ||
+      (waits_for_the_silent() || (backup_memory_ && core_lacks_history()) ||
        std::ranges::any_of(log_memories_, reads_what_is_lost))) {
     noticed_->marked("harness.a_group_waits_for_the_silent", world().time());
     widen_core();

@@ -29,10 +29,6 @@ const DiskFinding* overlooked_damage(const node::Node& node, std::uint64_t journ
   return nullptr;
 }
 
-const cluster::ClusterState& cluster_state_of(const node::Node& node) {
-  return node.group(kClusterGroup)->coordinator()->state();
-}
-
 std::optional<std::string> imbalance(const node::Node& witness, const std::vector<NodeId>& nodes) {
   const std::vector<GroupStatus> groups = witness.status().groups;
   const auto led_by = [&](NodeId node) { return std::ranges::count(groups, node, &GroupStatus::leader); };
@@ -45,7 +41,7 @@ std::optional<std::string> imbalance(const node::Node& witness, const std::vecto
 // What shares a segment with a transaction that is kept, stays.
 std::optional<std::string> history_before(TxnId mark, const node::Node& node, GroupId id) {
   const GroupStatus group = node.status().groups.at(id.value - 1);
-  const bool has_risen = cluster_state_of(node).low_water(id) >= mark;
+  const bool has_risen = node.cluster_state().low_water(id) >= mark;
   if (has_risen && (group.first_kept >= mark || mark < group.high_water)) return std::nullopt;
   return std::string(has_risen ? "dropped history stays" : "a low-water mark does not rise") + "; node " +
          std::to_string(node.stamp().node.value) + " keeps group " + std::to_string(id.value) +
@@ -101,7 +97,7 @@ void Simulation::drop_all_history() {
   std::map<GroupId, std::pair<HistoryLimits, TxnId>> orders;
   const node::Node& any = driver(core_.front())->node();
   for (GroupId id(1); const node::Group* group = any.group(id); ++id) {
-    const TxnId mark = std::min(group->state().next_id(), cluster_state_of(any).read_by_all(id));
+    const TxnId mark = std::min(group->state().next_id(), any.cluster_state().read_by_all(id));
     const bool is_past = std::ranges::all_of(core_, [&](NodeId node) {
       return std::cmp_less(group->state().last_time(), world().now_at(node).wall.ns);
     });
@@ -112,7 +108,7 @@ void Simulation::drop_all_history() {
     std::optional<std::string> unrest;
     for (const auto& [id, order] : orders) {
       const auto& [limits, mark] = order;
-      if (cluster_state_of(driver(core_.front())->node()).limits_of(id) != limits)
+      if (driver(core_.front())->node().cluster_state().limits_of(id) != limits)
         mischief_->order(RetentionCall{id, limits});
       for (const NodeId node : core_) {
         if (!unrest) unrest = history_before(mark, driver(node)->node(), id);

@@ -186,7 +186,11 @@ void BankProgram::on_alarm() {
     if (choices_.below(3) == 0) break;
   }
   if (plan_.impatient && choices_.one_in(12)) cancel_one();
-  if (memory_.operations.begun >= plan_.operations && orders_.empty()) return;
+  if (memory_.operations.begun >= plan_.operations && orders_.empty()) {
+    if (plan_.canary->is_due() && submitter()->can_submit()) submit();
+    if (!plan_.canary->is_over()) set_alarm(ports().clock.now().monotonic + Canary::kLook);
+    return;
+  }
   set_alarm(ports().clock.now().monotonic + choices_.pause(plan_.think_mean));
 }
 
@@ -321,6 +325,7 @@ void BankProgram::on_submitted(const client::SubmitOutcome& outcome) {
   model::BankOutcome told = model::BankOutcome::never;
   switch (outcome.kind) {
     case Kind::committed:
+      if (plan_.canary->is_due()) plan_.canary->end();
       told = model::BankOutcome::committed;
       memory_.history.committed(*order.kept, plan_.clock());
       oracles_.acknowledged(kBankGroup, outcome.session, {outcome.sequence, 1, outcome.id, outcome.time});

@@ -146,7 +146,11 @@ void ListProgram::on_alarm() {
     if (choices_.below(3) == 0) break;
   }
   if (plan_.impatient && choices_.one_in(12)) cancel_one();
-  if (memory_.operations.begun >= plan_.operations && orders_.empty()) return;
+  if (memory_.operations.begun >= plan_.operations && orders_.empty()) {
+    if (plan_.canary->is_due() && submitter()->can_submit()) submit();
+    if (!plan_.canary->is_over()) set_alarm(ports().clock.now().monotonic + Canary::kLook);
+    return;
+  }
   set_alarm(ports().clock.now().monotonic + choices_.pause(plan_.think_mean));
 }
 
@@ -216,6 +220,7 @@ void ListProgram::on_submitted(const client::SubmitOutcome& outcome) {
   if (outcome.ending == Ending::expired) oracles_.mark("submit.session_expired");
   switch (outcome.kind) {
     case Kind::committed:
+      if (plan_.canary->is_due()) plan_.canary->end();
       memory_.history.committed(order.attempts.back(), plan_.clock());
       oracles_.acknowledged(kListGroup, outcome.session, {outcome.sequence, 1, outcome.id, outcome.time});
       break;

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/canary.h"
 #include "harness/simulation/workloads/client_history.h"
 #include "harness/simulation/workloads/operation_count.h"
 #include "node/client/driver.h"
@@ -36,6 +37,7 @@ struct ListPlan {
   const io::ParcelCodec* call_codec = nullptr;
   std::vector<NodeId> nodes;  // the first is asked first
   NodeId self;
+  Canary* canary = nullptr;  // outlives the client
   std::uint32_t operations = 0;
   std::uint32_t keys = 4;                            // lists at one time, shared by all clients
   std::uint32_t outstanding = 4;                     // submits at once

@@ -1,6 +1,7 @@
 #include "harness/simulation/workloads/view_client.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <set>
 #include <stdexcept>
@@ -22,6 +23,12 @@ using Kind = client::SubmitOutcome::Kind;
 enum : std::uint32_t { kViewDraw = 40 };
 constexpr io::Duration kQuestionPatience = io::seconds(5);
 constexpr std::uint32_t kKeys = 6;
+
+// Of each partition in turn. The second half finds the client without what the first has taught it of the partition.
+enum class CanaryStep { high_water, commit, remount, lookup };
+constexpr std::array kCanarySteps{CanaryStep::high_water, CanaryStep::commit,  CanaryStep::remount,
+                                  CanaryStep::lookup,     CanaryStep::remount, CanaryStep::commit};
+constexpr io::Duration kCanaryPatience = client::Question::kCallTimeout / 2;
 
 // What a transaction does to those who apply it.
 enum class Sort : std::uint64_t {
@@ -106,6 +113,7 @@ class ViewProgram final : public io::Host {
     bool reads = false;
     std::uint32_t attempts = 0;
     bool vetoed = false;
+    bool is_canary = false;
     std::optional<model::LockRequest> last;  // what the last attempt asked for
     std::optional<client::SubmitOutcome> committed;
     io::Instant ends_by;
@@ -129,6 +137,7 @@ class ViewProgram final : public io::Host {
   // ---- what it does
   void act();
   void submit();
+  bool submit(Order order, client::Submission submission);
   std::optional<client::Prepared> execute(Order& order, std::uint64_t number, const client::View& view);
   void cancel_one();
   void flush();
@@ -138,6 +147,11 @@ class ViewProgram final : public io::Host {
   void remount(GroupId group);
   void let_stopped_views_go_on();
   void close();
+  // ---- canary requests
+  void send_canary();
+  void commit_canary(GroupId group);
+  void await_in_view(GroupId group, TxnId id);
+  void end_canary(bool has_succeeded);
   // ---- what it is told
   void on_committed(std::uint64_t number, const client::SubmitOutcome& outcome);
   void on_applied(std::uint64_t number, const client::SubmitOutcome& outcome, Application how);
@@ -163,6 +177,8 @@ class ViewProgram final : public io::Host {
   std::uint64_t numbers_ = 0;
   std::map<std::uint64_t, io::Instant> questions_;  // by number: when they must have ended
   std::uint64_t asked_ = 0;
+  std::size_t canaries_ = 0;  // that have succeeded
+  bool awaits_canary_ = false;
   bool closing_ = false;
   std::optional<client::Client> client_;  // last: its callbacks use all of the above
 };
@@ -206,7 +222,7 @@ void ViewProgram::mount(GroupId group) {
 // ---- answers, garbled ---------------------------------------------------------------------------------------------
 
 void ViewProgram::on_reply(io::CallId call, io::Parcel body) {
-  if (plan_.troubled && choices_.one_in(32)) {
+  if (plan_.troubled && !plan_.canary->is_due() && choices_.one_in(32)) {
     oracles_.mark("client.garbled");
     switch (choices_.below(5)) {
       case 0: client_->on_reply(call, body); break;  // and once more below
@@ -329,9 +345,13 @@ void ViewProgram::act() {
     submit();
     if (choices_.below(3) == 0) break;
   }
-  if (plan_.troubled && choices_.one_in(12)) cancel_one();
-  if (!closing_ && choices_.one_in(6)) flush();
-  if (!closing_ && choices_.one_in(3)) ask();
+  if (plan_.canary->is_due()) {
+    send_canary();
+  } else {
+    if (plan_.troubled && choices_.one_in(12)) cancel_one();
+    if (!closing_ && choices_.one_in(6)) flush();
+    if (!closing_ && choices_.one_in(3)) ask();
+  }
   if (!closing_ && more && choices_.one_in(24))
     remount(GroupId(1 + static_cast<std::uint32_t>(choices_.below(plan_.partitions))));
   let_stopped_views_go_on();
@@ -343,7 +363,6 @@ void ViewProgram::act() {
 }
 
 void ViewProgram::submit() {
-  const std::uint64_t number = ++numbers_;
   Order order;
   order.key = choices_.below(kKeys);
   order.reads = choices_.one_in(3);
@@ -351,7 +370,6 @@ void ViewProgram::submit() {
   const bool hurried = plan_.troubled && choices_.one_in(5);
   const io::Duration patience =
       hurried ? io::microseconds(1 + static_cast<std::int64_t>(choices_.below(60'000))) : kPatience;
-  order.ends_by = now() + patience + kGrace + kSlack;
   client::Submission submission;
   if (choices_.one_in(2)) {
     order.group = GroupId(1 + static_cast<std::uint32_t>(choices_.below(plan_.partitions)));
@@ -363,6 +381,13 @@ void ViewProgram::submit() {
   }
   submission.timeout = patience;
   submission.attempts_max = choices_.one_in(3) ? 1 + static_cast<std::uint32_t>(choices_.below(3)) : 0;
+  submit(std::move(order), std::move(submission));
+}
+
+// False: it was not taken.
+bool ViewProgram::submit(Order order, client::Submission submission) {
+  const std::uint64_t number = ++numbers_;
+  order.ends_by = now() + submission.timeout + kGrace + kSlack;
   submission.execute = [this, number](const client::View& view) {
     return execute(orders_.at(number), number, view);
   };
@@ -383,10 +408,11 @@ void ViewProgram::submit() {
   const bool expected = !view.unmounting && !client_->refusal(order.group);
   const auto taken = client_->submit(std::move(submission));
   if (taken.has_value() != expected) complain("submit-outcome", "refusal() is not what submit() does");
-  if (!taken) return;
+  if (!taken) return false;
   ++memory_.operations.begun;
   orders_.emplace(number, std::move(order));
   submissions_.emplace(number, *taken);
+  return true;
 }
 
 std::optional<client::Prepared> ViewProgram::execute(Order& order, std::uint64_t number,
@@ -536,8 +562,60 @@ void ViewProgram::close() {
   client_->close(io::seconds(5), [this] {
     oracles_.mark("client.closed");
     memory_.closed = true;
+    plan_.canary->end();
     if (!orders_.empty()) complain("submit-outcome", "a client is closed before its submissions have ended");
   });
+}
+
+// ---- canary requests ----------------------------------------------------------------------------------------------
+
+void ViewProgram::send_canary() {
+  const char*& request = plan_.canary->request;
+  if (closing_) request = "closing";
+  if (closing_ || awaits_canary_) return;
+  const GroupId group(1 + static_cast<std::uint32_t>(canaries_ / kCanarySteps.size()));
+  if (group.value > plan_.partitions) return choices_.one_in(2) ? close() : plan_.canary->end();
+  request = "unmounting";
+  if (views_[group].unmounting) return;
+  awaits_canary_ = true;
+  switch (kCanarySteps[canaries_ % kCanarySteps.size()]) {
+    case CanaryStep::high_water:
+      request = "a question";
+      return client_->high_water(group, true, kCanaryPatience,
+                                 [this](const auto& answer) { end_canary(answer.has_value()); });
+    case CanaryStep::commit: request = "a commit"; return commit_canary(group);
+    case CanaryStep::remount: remount(group); return end_canary(true);
+    case CanaryStep::lookup:
+      request = "a lookup";
+      return client_->lookup(group, truth_.acknowledged[group] - 1, kCanaryPatience,
+                             [this](const auto& answer) { end_canary(answer && *answer); });
+  }
+}
+
+void ViewProgram::commit_canary(GroupId group) {
+  Order order;
+  order.group = group;
+  order.key = choices_.below(kKeys);
+  order.is_canary = true;
+  client::Submission submission;
+  submission.partition = group;
+  submission.timeout = kPatience;
+  if (!submit(std::move(order), std::move(submission))) end_canary(false);
+}
+
+// Only in the last step: a feed from the storm may be lost on its way to the very leader. And only what comes next: before it there may be
+// poison, or history that only the silent have.
+void ViewProgram::await_in_view(GroupId group, TxnId id) {
+  const bool is_last = (canaries_ + 1) % kCanarySteps.size() == 0;
+  if (!is_last || !plan_.is_gentle || views_[group].next != id) return;
+  client_->flush(true, kCanaryPatience, [this](bool well) {
+    if (!well) complain("availability", "a view does not get what its client has committed a second ago");
+  });
+}
+
+void ViewProgram::end_canary(bool has_succeeded) {
+  awaits_canary_ = false;
+  if (has_succeeded) ++canaries_;
 }
 
 // ---- what it is told ----------------------------------------------------------------------------------------------
@@ -569,6 +647,7 @@ void ViewProgram::on_committed(std::uint64_t number, const client::SubmitOutcome
   oracles_.acknowledged(order.group, outcome.session, {outcome.sequence, 1, outcome.id, outcome.time});
   TxnId& end = truth_.acknowledged[order.group];
   end = std::max(end, outcome.id + 1);
+  if (order.is_canary) await_in_view(order.group, outcome.id);
 }
 
 void ViewProgram::on_applied(std::uint64_t number, const client::SubmitOutcome& outcome, Application how) {
@@ -616,6 +695,7 @@ void ViewProgram::end(std::uint64_t number, const client::SubmitOutcome& outcome
     if (ended_.size() >= 16) ended_.erase(ended_.begin());
     ended_.push_back({orders_.at(number).group, outcome});
   }
+  if (orders_.at(number).is_canary) end_canary(outcome.kind == Kind::committed);
   orders_.erase(number);
   submissions_.erase(number);
   ++memory_.operations.ended;

@@ -11,6 +11,8 @@
 //   high-water      a linearizable one is not below what anybody was told before
 //   lookup          it finds what is committed, and nothing else
 //   resolve         it says of an ended request what its outcome said
+//   availability    its canary requests succeed (canary.h): questions with less time than a call to a silent node takes, also of a
+//                   partition that it has just mounted; and its view has what it commits within a second
 #pragma once
 
 #include <cstdint>
@@ -20,6 +22,7 @@
 #include <vector>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/canary.h"
 #include "harness/simulation/workloads/operation_count.h"
 #include "node/client/client.h"
 #include "sim/decisions.h"
@@ -44,11 +47,13 @@ struct ViewPlan {
   const io::ParcelCodec* call_codec = nullptr;
   std::vector<NodeId> nodes;
   NodeId self;
+  Canary* canary = nullptr;      // outlives the client
   std::uint32_t partitions = 1;  // groups 1, 2, …
   std::uint32_t operations = 0;
   std::uint32_t outstanding = 4;
-  bool durable = false;  // its views survive a crash; else they begin anew
-  bool troubled = true;  // garbled answers, hardly any time, cancellations, poison
+  bool durable = false;    // its views survive a crash; else they begin anew
+  bool troubled = true;    // garbled answers, hardly any time, cancellations, poison
+  bool is_gentle = false;  // no rare branch makes it, or a node, waste time
   io::Duration think_mean = io::milliseconds(30);
   client::ClientOptions client{};  // how calls are made; the rest is filled in
   // Until then it stood still, by its own clock, and could not be in time (sim::World::woke_at).
