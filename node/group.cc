@@ -261,6 +261,12 @@ bool Group::fire_timers(Context& context) {
     if (static_cast<raft::Timer>(i) == raft::Timer::election && !found_leader_ && found_log_) {
       note(NoteMark{"group.nobody_leads_after_boot"}, context);
     }
+    // Pre-votes need no disk. Whose disk hangs would win them again and again, never ask for a vote, and end every other campaign with
+    // its ever later term.
+    if (static_cast<raft::Timer>(i) == raft::Timer::election && !saves_.empty()) {
+      note(NoteMark{"group.term_is_not_durable_in_time"}, context);
+      run(raft::DiskFailed{}, context);
+    }
     deadlines_[i] = io::kNever;
     run(raft::TimedOut{static_cast<raft::Timer>(i)}, context);
     fired = true;

@@ -208,6 +208,31 @@ TEST_F(RetentionTest, WhoHasMuchToDropDoesNotWaitForItsTurn) {
   EXPECT_FALSE(left()) << alone.halted;
 }
 
+class ManyStatesRetentionTest : public RetentionTest {
+ protected:
+  static NodeOptions options() {
+    NodeOptions options = RetentionTest::options();
+    options.group.compactor.snapshots_kept = 4;
+    return options;
+  }
+  ManyStatesRetentionTest() : RetentionTest(options()) {}
+};
+
+TEST_F(ManyStatesRetentionTest, WhatPrecedesTheStateOfAStartLeavesTheLog) {
+  // That state places no transaction before itself, and the log begins behind an older one.
+  const auto states = [&] { return alone.node().archive()->files(group, segments::FileKind::snapshot); };
+  for (std::size_t count = 1; count <= 3; ++count) {
+    append(4);
+    ASSERT_TRUE(alone.until([&] { return states().size() >= count; })) << alone.halted;
+  }
+  const TxnId mark = states()[1].end.next_id;
+  Alone next(alone.disk.image(), 2, options());
+  ASSERT_TRUE(next.until([&] { return next.leads(1); })) << next.halted;
+  next.ask(1, RetentionCall{group, HistoryLimits{0, {}, false, mark}});
+  EXPECT_TRUE(next.until([&] { return next.node().status().groups.at(0).first_kept == mark; }))
+      << next.halted;
+}
+
 // Its segments are as large as they are in production: what a test appends fills none.
 class QuietRetentionTest : public RetentionTest {
  protected:

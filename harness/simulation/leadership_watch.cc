@@ -41,7 +41,7 @@ class LeadershipWatch::Step {
   // It remembers its promises, and does not wait for its disk.
   bool is_fit(const raft::Core& core) const {
     const node::DiskPatience& disk = node_.disk_patience();
-    return !disk.is_silent() && disk.waited() < disk.patience() &&
+    return !disk.is_silent() && disk.waited() < disk.patience() && core.hard_state_durable() &&
            core.condition() != raft::Condition::forgetful && core.durable_index() == core.last_index();
   }
   void complain(GroupId group, const char* sentence) {
