@@ -59,8 +59,27 @@ void Simulation::rest() {
   }
   core_ = voters_;
   faults_->widen(healed());
-  if (!come_to_rest()) return;
-  if (obstacle_to(sim::FaultKind::node_restart_all, options_) == nullptr && !rests_after_power_loss()) return;
+  // In use before the rounds that are waited for: a scrubber owes nothing for a file that was only ready when its round began.
+  std::map<NodeId, std::uint64_t> journal_files;
+  const auto note_journal_files = [&]() -> std::optional<std::string> {
+    for (const NodeId id : core_) {
+      if (driver(id) != nullptr && driver(id)->node().ready())
+        journal_files.try_emplace(id, driver(id)->node().journal_file());
+    }
+    return std::nullopt;
+  };
+  note_journal_files();
+  if (!come_to_rest(note_journal_files)) return;
+  if (obstacle_to(sim::FaultKind::node_restart_all, options_) == nullptr) {
+    if (!rests_after_power_loss()) return;
+    for (const auto& [id, journal_file] : journal_files) {
+      if (const DiskFinding* found = overlooked_damage(driver(id)->node(), journal_file))
+        world().fail("rest", "rest",
+                     "a node that was whole finds damage after a restart; " + found->what + ", in " +
+                         found->file + " of node " + std::to_string(id.value));
+    }
+    if (over()) return;
+  }
   const bool may_drop = obstacle_to(sim::FaultKind::admin_truncate, options_) == nullptr;
   if (may_drop && world().decisions().one_in(key(Drawn::last_limit, NodeId()), 2)) drop_all_history();
 }
@@ -70,23 +89,12 @@ bool Simulation::rests_after_power_loss() {
   order.disk.power = true;
   order.disk.loss = obstacle_to(sim::FaultKind::disk_crash_loss, options_) == nullptr;
   order.disk.dirents = obstacle_to(sim::FaultKind::disk_dirent_loss, options_) == nullptr;
-  std::map<NodeId, std::uint64_t> journal_files;
-  for (const NodeId id : core_) {
-    journal_files[id] = driver(id)->node().journal_file();
-    world().crash(id, order);
-  }
+  for (const NodeId id : core_) world().crash(id, order);
   // Not before: a node that has lost what it was given is passed over for minutes.
   const auto unbalanced = [this] {
     return is_gentle() ? imbalance(driver(core_.front())->node(), core_) : std::nullopt;
   };
-  if (!come_to_rest(unbalanced)) return false;
-  for (const auto& [id, journal_file] : journal_files) {
-    if (const DiskFinding* found = overlooked_damage(driver(id)->node(), journal_file))
-      world().fail("rest", "rest",
-                   "a node that was whole finds damage after a restart; " + found->what + ", in " +
-                       found->file + " of node " + std::to_string(id.value));
-  }
-  return !over();
+  return come_to_rest(unbalanced);
 }
 
 // All that reader groups have read: by its end, or by an age if no clock is behind it. An order that meets no leader is given again.
