@@ -372,11 +372,15 @@ std::vector<NodeId> Client::nodes_to_ask(NodeId first) const {
   std::ranges::rotate(nodes, std::ranges::find(nodes, first));
   if (silences_.empty()) return nodes;
   const io::Instant forgiven = ports_.clock.now().monotonic - kSilenceCounts;
-  std::ranges::stable_sort(nodes, {}, [&](NodeId node) {
+  const auto silent_at = [&](NodeId node) {
     const auto silence = silences_.find(node);
     return silence == silences_.end() ? forgiven : std::max(forgiven, silence->second);
-  });
-  return nodes;
+  };
+  // No stable_sort: Clang 19 finds a deprecated call in that of libstdc++ 12.
+  std::vector<NodeId> sorted = nodes;
+  std::ranges::sort(sorted, {},
+                    [&](NodeId node) { return std::pair(silent_at(node), std::ranges::find(nodes, node)); });
+  return sorted;
 }
 
 void Client::ask(NodeId first, ClientCall body, io::Instant deadline, io::Instant not_before, Answered done) {
