@@ -297,9 +297,9 @@ void Group::mind_disk(Context& context) {
 }
 
 // A leader that cannot read what it has to send or to apply holds everybody up, though nobody has more than it. No write need be under way
-// whose end would let it campaign again: so the core is told of the last one once more.
+// whose end would let it campaign again.
 void Group::mind_silent_disk(Context& context) {
-  if (std::exchange(left_silent_disk_, false)) return run(raft::AppendDurable{append_durable_}, context);
+  if (std::exchange(left_silent_disk_, false)) return run(raft::DiskRecovered{}, context);
   if (core_.role() != Role::leader || (waiting_sends_.empty() && state_.applied() == core_.commit())) return;
   const auto is_another_here = [this](NodeId node) -> std::uint64_t {
     const raft::Progress* peer = core_.progress_of(node);

@@ -207,6 +207,8 @@ void Core::on(const DiskFailed&, Output& out) {
   if (role_ != Role::follower) become_follower(term(), {}, out);
 }
 
+void Core::on(const DiskRecovered&, Output&) { disk_failed_ = false; }
+
 // Every way down leads through here: another leader, a later term, a lost quorum, a failed disk. The caller
 // saves the hard state, so that a vote in the same step costs no second write.
 void Core::become_follower(Term new_term, NodeId new_leader, Output& out) {

@@ -145,17 +145,19 @@ struct Restored {
   ConfigurationAt configuration;
 };
 // The disk no longer accepts writes, or hangs: a leader steps down, and asks another voter to campaign at once (S17); nobody
-// campaigns until something becomes durable again. Say it only while something is on its way to the disk, or repeat the last
-// AppendDurable when the disk is back. For how long a disk may make nothing durable, the host knows (node/disk_patience.h).
+// campaigns until something becomes durable again. Say it only while something is on its way to the disk, or say
+// DiskRecovered when it is back. For how long a disk may make nothing durable, the host knows (node/disk_patience.h).
 struct DiskFailed {};
+struct DiskRecovered {};
 // Leader only: its commit index stays where it is, until this is taken back or it leads no more. All else goes on, and what is held
 // back follows at once: a commit may always be late. How late, the host bounds. Ignored before the own term's first commit.
 struct PauseCommits {
   bool on = false;
 };
 
-using Input = std::variant<TimedOut, Received, Propose, AppendDurable, HardStateDurable, Read, PeerReset,
-                           Transfer, Damaged, Repaired, Compact, Restored, DiskFailed, PauseCommits>;
+using Input =
+    std::variant<TimedOut, Received, Propose, AppendDurable, HardStateDurable, Read, PeerReset, Transfer,
+                 Damaged, Repaired, Compact, Restored, DiskFailed, DiskRecovered, PauseCommits>;
 
 // ---- outputs
 
@@ -351,6 +353,7 @@ class Core {
   void on(const Damaged& input, Output& out);
   void on(const Repaired& input, Output& out);
   void on(const DiskFailed& input, Output& out);
+  void on(const DiskRecovered& input, Output& out);
   void on(const Compact& input, Output& out);
   void on(const Restored& input, Output& out);
   void on(const PauseCommits& input, Output& out);

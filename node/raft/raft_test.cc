@@ -408,6 +408,16 @@ TEST(Raft, FailedDiskGivesUpTheLead) {
   EXPECT_SOUND(network);
 }
 
+TEST(Raft, RecoveredDiskMayLeadAgain) {
+  // Only reads have hung: no write ends that would say so, and nobody else may be able to win.
+  TestNetwork network(3);
+  network.input(kA, DiskFailed{});
+  EXPECT_FALSE(network.elect(kA));
+  network.input(kA, DiskRecovered{});
+  EXPECT_TRUE(network.elect(kA));
+  EXPECT_SOUND(network);
+}
+
 TEST(Raft, WhoeverHasMostSucceedsALeaderWhoseDiskHangs) {
   // Followers that have just heard of their leader would wait for it, and nothing would be committed meanwhile.
   TestNetwork network(3);
