@@ -46,6 +46,7 @@ class DiskPatience {
   bool is_lost() const { return waited() >= patience_ && overtaken_at_ - since_ <= waited() / 2; }
   // Nobody bears more, whatever was usual.
   bool is_at_its_limit() const { return waited() >= most_; }
+  io::Duration silence() const { return silence_; }
   bool is_silent() const { return silence_ >= most_; }
   // Those that have ended, but for disks that hung.
   DiskWaits waits() const;

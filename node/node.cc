@@ -783,6 +783,10 @@ DiskReport Node::disk_report() const {
     return {DiskCondition::hangs,
             "hangs: nothing became durable for " + std::to_string(patience_.waited().ns / 1'000'000) + " ms"};
   }
+  if (patience_.is_silent()) {
+    return {DiskCondition::hangs, "hangs: no request was answered for " +
+                                      std::to_string(patience_.silence().ns / 1'000'000) + " ms"};
+  }
   const auto forgetful = std::ranges::count_if(
       groups_, [](const auto& group) { return group->core().condition() == raft::Condition::forgetful; });
   if (forgetful > 0) {

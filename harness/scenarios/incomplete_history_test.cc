@@ -191,6 +191,25 @@ TEST(Scenarios, WhatLiesBetweenTwoLossesIsFound) {
   });
 }
 
+// A node keeps its newest segment, for the next one to follow. Behind a gap none does, and what was dropped stayed on its disk.
+TEST(Scenarios, ASegmentBeforeAGapIsDroppedWithIt) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      for (std::uint64_t i = 0; i < 40; ++i) commit(client, noise(i));
+      client.sleep(io::seconds(1));
+      const std::uint32_t late = cluster.follower(1);
+      cluster.isolate(late);
+      for (std::uint64_t i = 40; i < 200; ++i) commit(client, noise(i));
+      ASSERT_TRUE(client.drop_before(200));
+      client.sleep(kSoon);
+      cluster.heal();
+      client.sleep(kSoon * 2);
+      EXPECT_EQ(cluster.first_kept(late), 200u);
+    });
+  });
+}
+
 // A node that lacked what was dropped told its reader to try again, for ever, since it lacked more than that.
 TEST(Scenarios, WhatIsDroppedIsNotWaitedFor) {
   for_seeds([](std::uint64_t seed) {

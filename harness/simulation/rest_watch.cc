@@ -33,6 +33,7 @@ void RestWatch::on_step(const node::Node& node, const node::Effects& effects, io
     // Who serves may be in the middle of a round.
     seen = {node.stamp().incarnation, node.status().verified_rounds + (node.ready() ? 2 : 1), now, now};
   }
+  if (!seen.journal_file && node.ready()) seen.journal_file = node.journal_file();
   if (std::ranges::any_of(effects.disk.requests(), sim::changes_something, &io::DiskRequest::verb))
     seen.wrote_at = now;
   for (const node::Send& send : effects.sends) {

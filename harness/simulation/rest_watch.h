@@ -34,6 +34,8 @@ class RestWatch {
   // In words, with what is the same in all such runs before the first semicolon; nothing: it rests.
   [[nodiscard]] std::optional<std::string> unrest(const node::Node& node, const sim::Disk& disk,
                                                   io::Instant now) const;
+  // Of a node that rests: the last journal file that its scrubber answers for. Later ones may have been unused when its round began.
+  std::uint64_t scrubbed_file(NodeId node) const { return nodes_.at(node).journal_file.value(); }
 
  private:
   struct Seen {
@@ -41,6 +43,7 @@ class RestWatch {
     std::uint64_t rounds_due = 0;
     io::Instant wrote_at;
     io::Instant asked_at;
+    std::optional<std::uint64_t> journal_file{};  // in use when it was first seen to serve
   };
   std::uint64_t journal_bytes_kept_;
   bool may_write_;

@@ -123,7 +123,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
     streams,
     new_disk,
     keeps_an_hour,
-    last_limit
+    last_limit,
+    early_limit
   };
   static sim::ChoiceKey key(Drawn place, NodeId node, std::uint64_t counter = 0) {
     return {sim::Choice::harness, static_cast<std::uint32_t>(place), static_cast<std::uint32_t>(node.value),
@@ -220,9 +221,12 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   // simulation_rest.cc
   void rest();
   bool rests_after_power_loss();
-  void drop_all_history();
+  std::vector<NodeId> healed_and_operator() const;
   // What else has to come about, as RestWatch::unrest says it.
   using Unrest = std::function<std::optional<std::string>()>;
+  Unrest dropping_all_history();
+  bool drop_in_core(const Unrest& undropped);
+  bool settles_again();
   bool come_to_rest(const Unrest& also = {});
   std::optional<std::string> first_unrest();
 

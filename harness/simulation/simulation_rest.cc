@@ -1,6 +1,6 @@
 // The third phase, of some runs: every node comes back, one that is beyond mending with a new disk, and the cluster must come to rest (rest_watch.h). Then all of
 // it loses its power, and must do so once more: what has healed has healed on the disks. In half of them an operator then drops all
-// history, and it must go.
+// history, and it must go. In some the operator does so first, and whoever comes back finds that the others have moved on.
 #include <algorithm>
 #include <utility>
 
@@ -12,6 +12,7 @@ namespace {
 // For each unit of `scale`.
 constexpr io::Duration kRestMax = io::seconds(120);
 constexpr io::Duration kRestLook = io::milliseconds(500);
+constexpr io::Duration kDropInCoreMax = io::seconds(20);
 constexpr io::Duration kPowerReturns = io::milliseconds(10);
 
 // A scrubber takes the time of a piece for each file, however small (node/scrubber.h), and has up to two rounds to end.
@@ -27,6 +28,19 @@ const DiskFinding* overlooked_damage(const node::Node& node, std::uint64_t journ
     if (journal::sequence_of(found.finding.file) <= journal_file) return &found.finding;
   }
   return nullptr;
+}
+
+// Nodes may differ in their settings. Whose heartbeats come after a majority has timed out loses each lead, and is rightly passed over.
+std::vector<NodeId> able_to_lead(const SimulatedCluster& cluster, const std::vector<NodeId>& nodes) {
+  const auto settings = [&](NodeId node) -> auto& { return cluster.driver(node)->node().options().group; };
+  std::vector<NodeId> able;
+  for (const NodeId node : nodes) {
+    const auto times_out = [&](NodeId peer) {
+      return settings(peer).election_timeout <= settings(node).heartbeat_interval;
+    };
+    if (2 * std::ranges::count_if(nodes, times_out) <= std::ssize(nodes)) able.push_back(node);
+  }
+  return able;
 }
 
 std::optional<std::string> imbalance(const node::Node& witness, const std::vector<NodeId>& nodes) {
@@ -52,36 +66,35 @@ std::optional<std::string> history_before(TxnId mark, const node::Node& node, Gr
 }  // namespace
 
 void Simulation::rest() {
+  const auto drops = [this](Drawn when, std::uint32_t one_in) {
+    return obstacle_to(sim::FaultKind::admin_truncate, options_) == nullptr &&
+           world().decisions().one_in(key(when, NodeId()), one_in);
+  };
+  // Seldom: what is dropped need not be mended.
+  const Unrest undropped =
+      core_ != voters_ && drops(Drawn::early_limit, 4) ? dropping_all_history() : Unrest();
+  if (undropped && !drop_in_core(undropped)) return;
   for (const NodeId id : voters_) {
     if (std::ranges::binary_search(core_, id) || !ledger_.beyond_mending(id)) continue;
     without_disk_.insert(id);
     world().crash(id, {.disk = {.power = true}});
   }
   core_ = voters_;
-  faults_->widen(healed());
-  // In use before the rounds that are waited for: a scrubber owes nothing for a file that was only ready when its round began.
-  std::map<NodeId, std::uint64_t> journal_files;
-  const auto note_journal_files = [&]() -> std::optional<std::string> {
-    for (const NodeId id : core_) {
-      if (driver(id) != nullptr && driver(id)->node().ready())
-        journal_files.try_emplace(id, driver(id)->node().journal_file());
-    }
-    return std::nullopt;
-  };
-  note_journal_files();
-  if (!come_to_rest(note_journal_files)) return;
+  faults_->widen(undropped ? healed_and_operator() : healed());
+  if (!come_to_rest(undropped)) return;
   if (obstacle_to(sim::FaultKind::node_restart_all, options_) == nullptr) {
+    const RestWatch before = *rest_watch_;
     if (!rests_after_power_loss()) return;
-    for (const auto& [id, journal_file] : journal_files) {
-      if (const DiskFinding* found = overlooked_damage(driver(id)->node(), journal_file))
+    for (const NodeId id : core_) {
+      if (const DiskFinding* found = overlooked_damage(driver(id)->node(), before.scrubbed_file(id)))
         world().fail("rest", "rest",
                      "a node that was whole finds damage after a restart; " + found->what + ", in " +
                          found->file + " of node " + std::to_string(id.value));
     }
     if (over()) return;
   }
-  const bool may_drop = obstacle_to(sim::FaultKind::admin_truncate, options_) == nullptr;
-  if (may_drop && world().decisions().one_in(key(Drawn::last_limit, NodeId()), 2)) drop_all_history();
+  if (undropped || (drops(Drawn::last_limit, 2) && come_to_rest(dropping_all_history())))
+    noticed_->marked("harness.history_is_gone", world().time());
 }
 
 bool Simulation::rests_after_power_loss() {
@@ -92,16 +105,22 @@ bool Simulation::rests_after_power_loss() {
   for (const NodeId id : core_) world().crash(id, order);
   // Not before: a node that has lost what it was given is passed over for minutes.
   const auto unbalanced = [this] {
-    return is_gentle() ? imbalance(driver(core_.front())->node(), core_) : std::nullopt;
+    return is_gentle() ? imbalance(driver(core_.front())->node(), able_to_lead(*cluster_, core_))
+                       : std::nullopt;
   };
   return come_to_rest(unbalanced);
 }
 
-// All that reader groups have read: by its end, or by an age if no clock is behind it. An order that meets no leader is given again.
-void Simulation::drop_all_history() {
+std::vector<NodeId> Simulation::healed_and_operator() const {
   std::vector<NodeId> machines = healed();
   machines.push_back(mischief_->machine());
-  faults_->widen(machines);
+  return machines;
+}
+
+// All that reader groups have read: by its end, or by an age if no clock is behind it. Each look gives the orders that are not in
+// force yet: one may meet no leader.
+Simulation::Unrest Simulation::dropping_all_history() {
+  faults_->widen(healed_and_operator());
   std::map<GroupId, std::pair<HistoryLimits, TxnId>> orders;
   const node::Node& any = driver(core_.front())->node();
   for (GroupId id(1); const node::Group* group = any.group(id); ++id) {
@@ -112,7 +131,7 @@ void Simulation::drop_all_history() {
     const bool by_age = is_past && world().decisions().one_in(key(Drawn::last_limit, NodeId(), id.value), 2);
     orders[id] = {by_age ? HistoryLimits{0, io::seconds(1)} : HistoryLimits{0, {}, false, mark}, mark};
   }
-  const auto undropped = [&]() -> std::optional<std::string> {
+  return [this, orders]() -> std::optional<std::string> {
     std::optional<std::string> unrest;
     for (const auto& [id, order] : orders) {
       const auto& [limits, mark] = order;
@@ -124,7 +143,24 @@ void Simulation::drop_all_history() {
     }
     return unrest;
   };
-  if (come_to_rest(undropped)) noticed_->marked("harness.history_is_gone", world().time());
+}
+
+// Not judged yet: the core may need what only the others have. False: as of come_to_rest().
+bool Simulation::drop_in_core(const Unrest& undropped) {
+  for (const io::Instant end = world().time() + kDropInCoreMax; world().time() < end;) {
+    if (!settles_again()) return false;
+    if (undropped()) continue;
+    noticed_->marked("harness.history_is_gone_from_the_core", world().time());
+    break;
+  }
+  return true;
+}
+
+bool Simulation::settles_again() {
+  settled_ = false;
+  wait(kRestLook);
+  if (!over()) settle();
+  return !over() && settled_;
 }
 
 // False: the run is over, or waits for an operator.
@@ -137,10 +173,7 @@ bool Simulation::come_to_rest(const Unrest& also) {
   }
   const io::Instant end = world().time() + kRestMax * options_.scale + opening;
   while (true) {
-    settled_ = false;
-    wait(kRestLook);
-    if (!over()) settle();
-    if (over() || !settled_) return false;
+    if (!settles_again()) return false;
     std::optional<std::string> unrest = also ? also() : std::nullopt;
     if (!unrest) unrest = first_unrest();
     if (!unrest) break;

@@ -8,6 +8,7 @@
 #include "harness/simulation/simulated_cluster.h"
 #include "harness/simulation/workloads/insistent_caller.h"
 #include "io/wire/codec.h"
+#include "node/client/reader.h"
 #include "node/log/record.h"
 #include "node/segments/format.h"
 #include "sim/fiber.h"
@@ -65,6 +66,27 @@ std::string key_of(const Transaction& transaction, std::uint32_t lock) {
     lock -= static_cast<std::uint32_t>(names->size());
   }
   return {};
+}
+
+Read read_of(const log::Transaction& transaction) {
+  const auto data = transaction.record.data;
+  return {transaction.id.value, transaction.time, transaction.record.header,
+          std::string(reinterpret_cast<const char*>(data.data()), data.size())};
+}
+
+// Makes its next call, or sits out its pause.
+void drive(client::Reader& reader, client::Calls& calls, sim::FiberHost& host) {
+  reader.pump(host.now(), calls);
+  calls.cancels().clear();  // the host has given them up by itself
+  const io::Duration left = reader.deadline() - host.now().monotonic;
+  if (calls.calls().empty()) return host.sleep(left);
+  const client::OutgoingCall call = std::exchange(calls.calls(), {}).front();
+  const auto reply = host.call(call.to, io::Parcel::of(call.body, wire::kClientCallCodec), left);
+  if (reply && reply->is<ClientReply>()) {
+    reader.on_reply(call.call, reply->get<ClientReply>(), host.now(), calls);
+  } else if (host.now().monotonic < reader.deadline()) {
+    reader.on_failed(call.call, host.now(), calls);
+  }
 }
 
 bool holds(const sim::Disk& disk, const sim::DiskSector& sector, std::string_view bytes) {
@@ -290,13 +312,31 @@ std::optional<std::vector<Read>> Client::feed(const FeedCall& call, io::Duration
   std::vector<Read> read;
   for (const Bytes& payload : result->entries) {
     log::for_each_transaction(payload.span(), call.from, [&](const log::Transaction& transaction) {
-      if (transaction.time < call.from_time) return;
-      const auto data = transaction.record.data;
-      read.push_back({transaction.id.value, transaction.time, transaction.record.header,
-                      std::string(reinterpret_cast<const char*>(data.data()), data.size())});
+      if (transaction.time >= call.from_time) read.push_back(read_of(transaction));
     });
   }
   return read;
+}
+
+bool Client::follow(std::uint64_t from, const std::function<bool(const Read&)>& visit,
+                    std::uint32_t partition) {
+  const Cluster::World& owner = inside_.owner;
+  client::ReaderOptions options;
+  options.nodes = owner.voters;
+  options.group = group_of(partition);
+  options.from = TxnId(from);
+  options.call_timeout = owner.options.call_timeout;
+  options.seed = owner.options.seed;
+  client::Reader reader(options);
+  client::Calls calls;
+  bool wants_more = true;
+  while (wants_more && !reader.failure()) {
+    drive(reader, calls, *inside_.host);
+    while (owner.feeds_held) sleep(options.backoff_min);
+    reader.drain(
+        [&](const log::Transaction& transaction) { wants_more = wants_more && visit(read_of(transaction)); });
+  }
+  return !wants_more;
 }
 
 bool Client::begin_at(std::uint64_t first, std::uint32_t partition, io::Duration limit) {
@@ -489,6 +529,11 @@ std::uint64_t Cluster::seen(std::string_view mark) const {
   return found == world_->seen.end() ? 0 : found->second;
 }
 
+std::uint64_t Cluster::first_kept(std::uint32_t node, std::uint32_t partition) const {
+  if (world_->group_at(node, partition) == nullptr) return 0;
+  return world_->cluster.driver(NodeId(node))->node().status().groups.at(partition).first_kept.value;
+}
+
 void Cluster::crash(std::uint32_t node, bool power) {
   sim::CrashOrder order;
   order.disk.power = order.disk.loss = power;
@@ -675,6 +720,11 @@ void Cluster::fail_disk_once(std::uint32_t node, DiskError error) {
 std::uint64_t Cluster::damaged(std::uint32_t node) const {
   const node::Driver* driver = world_->cluster.driver(NodeId(node));
   return driver == nullptr ? 0 : driver->node().status().damaged;
+}
+
+std::string Cluster::disk_status(std::uint32_t node) const {
+  const node::Driver* driver = world_->cluster.driver(NodeId(node));
+  return driver == nullptr ? "" : driver->node().disk_report().text;
 }
 
 std::string Cluster::stopped(std::uint32_t node) const {

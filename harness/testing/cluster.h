@@ -124,6 +124,9 @@ class Client {
   // The same from the first transaction on whose commit time is this one or later.
   std::optional<std::vector<Read>> read_since(std::uint64_t time, std::uint32_t partition = 0,
                                               io::Duration limit = io::seconds(30));
+  // Follows the feed from this id on, with the reader of `reel feed --follow`, until `visit` returns false. Node 1 is asked first.
+  // False: the feed has failed, as it does where history is dropped.
+  bool follow(std::uint64_t from, const std::function<bool(const Read&)>& visit, std::uint32_t partition = 0);
   // How many transactions the partition holds: linearizable.
   std::optional<std::uint64_t> high_water(std::uint32_t partition = 0, io::Duration limit = io::seconds(30));
   // Asks the partition's state machine: linearizable. Nothing: no answer in time, or there is no machine.
@@ -181,6 +184,8 @@ class Cluster {
                                           std::uint32_t partition = 0) const;
   // The first entry that its log still has; what comes before is history. 0 if it is down.
   [[nodiscard]] std::uint64_t log_begins(std::uint32_t node, std::uint32_t partition = 0) const;
+  // The first transaction that it keeps, in history or log. 0 if it is down.
+  [[nodiscard]] std::uint64_t first_kept(std::uint32_t node, std::uint32_t partition = 0) const;
   // Its memory is gone; with `power` also what it had written and not synced.
   void crash(std::uint32_t node, bool power = false);
   void restart(std::uint32_t node);
@@ -237,6 +242,8 @@ class Cluster {
   void fail_disk_once(std::uint32_t node, DiskError error = DiskError::device);
   // How many places on its disk it says are waiting to be mended; 0 if it is down.
   [[nodiscard]] std::uint64_t damaged(std::uint32_t node) const;
+  // What it says of its disk in `reel status`; empty if it is down.
+  [[nodiscard]] std::string disk_status(std::uint32_t node) const;
   // Why it stopped for good, until it is started again; empty: it did not.
   [[nodiscard]] std::string stopped(std::uint32_t node) const;
   // What it answers to clients is lost; what they ask arrives.

@@ -191,6 +191,25 @@ TEST(TestingCluster, HoldsFeeds) {
   }));
 }
 
+// Whoever follows could get what is held, what lies before its start, or more than it wants; or wait for a partition that is none.
+TEST(TestingCluster, FollowsAFeed) {
+  Cluster cluster;
+  cluster.hold_feeds(true);
+  std::string seen;
+  const auto see_two = [&](const Read& read) { return (seen += read.data).size() < 2; };
+  cluster.start([&](Client& client) {
+    EXPECT_TRUE(client.follow(1, see_two));
+    EXPECT_FALSE(client.follow(0, see_two, 5));
+  });
+  EXPECT_TRUE(cluster.run([&](Client& client) {
+    for (const char* data : {"a", "b", "c", "d"}) ASSERT_TRUE(client.append({.data = data}).has_value());
+    client.sleep(io::seconds(1));
+    EXPECT_EQ(seen, "");
+    cluster.hold_feeds(false);
+  }));
+  EXPECT_EQ(seen, "bc");
+}
+
 // The same seed could be another run, or another seed the same.
 TEST(TestingCluster, RepeatsBitForBit) {
   const auto chain = [](std::uint64_t seed) {

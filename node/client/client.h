@@ -10,8 +10,8 @@
 // - A flush ends well only when every submission from before it has ended, in the way it asked for.
 // - What a lookup calls absent was above a linearizable high-water mark that was read after the lookup began.
 //
-// A node that is silent, or cut off from the others, holds up neither views nor questions for long. A view that lacks what an answer has
-// told of turns to who gave that answer (Reader::expect), and so does a lookup; whoever has left a question unanswered is asked last.
+// A node that is silent, or cut off from the others, holds up a view for one call (reader.h). A view that lacks what an answer has told of
+// turns sooner to who gave that answer (Reader::expect), and so does a lookup; whoever has left a question unanswered is asked last.
 //
 // Order within a turn, for each partition: outcomes, then transactions; then reader groups. Callbacks run on the thread of the
 // host; they may call anything here, but for `execute`, `on_conflict` and `partition_of`, which may call nothing. A

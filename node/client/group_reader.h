@@ -46,7 +46,7 @@ struct GroupReaderOptions {
   io::Duration report_delay = io::seconds(1);  // from progress to its report; less when somebody waits for it
   REEL_KNOB(std::uint32_t, bytes_max, 1u << 20, 256, 1u << 14)  // credit of one feed call,
   std::uint64_t bytes_total = 64u << 20;  // and of those of all shares together (4 KiB each at least)
-  // Long poll at the end of a partition.
+  // Long poll at the end of a partition, at most (reader.h).
   REEL_KNOB(io::Duration, wait, io::seconds(10), io::milliseconds(20), io::seconds(1))
   REEL_KNOB(io::Duration, call_timeout, io::seconds(5), io::milliseconds(250), io::seconds(2))
   REEL_KNOB(io::Duration, backoff_min, io::milliseconds(5), io::milliseconds(1), io::milliseconds(20))

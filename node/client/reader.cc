@@ -10,10 +10,11 @@ namespace reel::client {
 Reader::Reader(const ReaderOptions& options)
     : options_(options),
       timeout_(options.call_timeout, options.nodes.size()),
+      wait_(std::min(options.wait_min, options.wait)),
       seeking_(options.from_time > 0),
       next_(options.from),
       silences_(options.nodes.size()) {
-  REEL_ASSERT(!options.nodes.empty());
+  REEL_ASSERT(!options.nodes.empty() && options.wait_min.ns > 0);
   REEL_ASSERT((options.filter.header_value & ~options.filter.header_mask) == 0);
 }
 
@@ -35,14 +36,15 @@ void Reader::pump(const io::Now& now, Calls& out) {
   feed.group = options_.group;
   feed.from = next_;
   feed.bytes_max = options_.bytes_max;
-  feed.wait = options_.wait;
+  feed.wait = wait_;
   const auto at = static_cast<std::uint64_t>(now.monotonic.ns);
   if (REEL_BUGGIFY(options_.rare, "client.feed_credit_small", next_.value, at)) feed.bytes_max = 1;
-  if (REEL_BUGGIFY(options_.rare, "client.feed_wait_short", next_.value, at)) feed.wait = options_.wait / 16;
+  if (REEL_BUGGIFY(options_.rare, "client.feed_wait_short", next_.value, at)) feed.wait = wait_ / 16;
   if (silences_[target_].in_a_row > 0) feed.wait = io::Duration{0};  // is it there at all?
   if (seeking_) feed.from_time = options_.from_time;
   feed.filter = options_.filter;
   call_ = out.make(target(), feed);
+  asked_at_ = now.monotonic;
   expires_ = now.monotonic + feed.wait + timeout_.of(answer_bytes());
 }
 
@@ -81,6 +83,7 @@ bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& 
     high_water_ = std::max(high_water_, result->high_water);
     answered_ = true;
     failures_ = 0;
+    adapt_wait(now.monotonic - asked_at_);
     if (has_news()) {
       timeout_.succeeded(left);
       expected_ = {expected_.end, expected_.node};
@@ -105,6 +108,13 @@ bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& 
   fall_back(now);
   if (overloaded) resume_at_ = std::max(resume_at_, now.monotonic + error->retry_after);
   return true;
+}
+
+// A pause is forgotten with time, not with the number of answers: a burst says nothing of the next pause.
+void Reader::adapt_wait(io::Duration took) {
+  constexpr std::int64_t kSecondsToForgetOne = 8;
+  wait_ =
+      std::min(options_.wait, std::max({options_.wait_min, took * 2, wait_ - took / kSecondsToForgetOne}));
 }
 
 void Reader::take(const FeedResult& result) {

@@ -2,6 +2,10 @@
 // every transaction's checksum end to end (no hop recomputes it), asks for the next batch while there is more, waits at the
 // node when there is none, and goes on elsewhere when a node does not answer.
 //
+// A node that is cut off from the others, or whose disk is stuck, looks like an idle log. So a long poll lasts only twice as long as
+// answers have taken of late: the reader of a busy log leaves such a node soon, and that of a quiet one neither asks often nor leaves a
+// good node for a bad one between two transactions.
+//
 // With a filter it gets the matching transactions alone. That none is left out it must believe the node; that each
 // matches, that ids rise, and that the node stays within the credit, it verifies.
 #pragma once
@@ -33,8 +37,10 @@ struct ReaderOptions {
       0;  // begins with the first transaction of this commit time or later; 0: with `from`
   FeedFilter filter;
   REEL_KNOB(std::uint32_t, bytes_max, 1u << 20, 64, 1u << 14)  // credit of one call
-  // Long poll at the end of the log; 0: just look.
+  // Long poll at the end of the log, at most; 0: just look.
   REEL_KNOB(io::Duration, wait, io::seconds(10), io::milliseconds(20), io::seconds(1))
+  // And at least, unless `wait` is less.
+  REEL_KNOB(io::Duration, wait_min, io::seconds(1), io::milliseconds(20), io::seconds(1))
   // On top of `wait`; more over a slow link (call_timeout.h).
   REEL_KNOB(io::Duration, call_timeout, io::seconds(5), io::milliseconds(250), io::seconds(2))
   REEL_KNOB(io::Duration, backoff_min, io::milliseconds(5), io::milliseconds(1), io::milliseconds(20))
@@ -113,6 +119,7 @@ class Reader {
   // Fails the reader if the match is none.
   std::optional<log::Transaction> open(const CommittedRecord& match);
   bool accept(const log::Transaction& transaction);
+  void adapt_wait(io::Duration took);
   void fall_back(const io::Now& now);
   void was_silent();
   void turn_to_next();
@@ -120,6 +127,7 @@ class Reader {
 
   ReaderOptions options_;
   CallTimeout timeout_;
+  io::Duration wait_;  // of the next long poll
   std::vector<Bytes> entries_;
   std::vector<CommittedRecord> matches_;
   TxnId looked_at_;  // when they are handed over, all before this was; 0: nothing is said
@@ -127,6 +135,7 @@ class Reader {
   TxnId next_;
   TxnId high_water_;
   io::CallId call_;
+  io::Instant asked_at_;
   io::Instant expires_ = io::kNever;
   io::Instant resume_at_{INT64_MIN};
   std::size_t target_ = 0;
