@@ -70,9 +70,9 @@ TEST(DiskPatience, WhatIsUsualIsBorne) {
   Disk disk;
   for (const int wait_ms : {250, 400, 700, 1100}) {
     for (int i = 0; i < 2; ++i) disk.write(io::milliseconds(wait_ms), io::milliseconds(1));
-    EXPECT_GE(disk.patience.patience(), io::milliseconds(2 * wait_ms));
-    EXPECT_LE(disk.patience.patience(), std::max(kTimeout, io::milliseconds(4 * wait_ms)));
-    EXPECT_FALSE(disk.write(io::milliseconds(2 * wait_ms), io::milliseconds(1)));
+    EXPECT_GE(disk.patience.patience(), io::milliseconds(std::int64_t{2} * wait_ms));
+    EXPECT_LE(disk.patience.patience(), std::max(kTimeout, io::milliseconds(std::int64_t{4} * wait_ms)));
+    EXPECT_FALSE(disk.write(io::milliseconds(std::int64_t{2} * wait_ms), io::milliseconds(1)));
   }
   for (int i = 0; i < 3; ++i) disk.write(io::seconds(4), io::milliseconds(1));
   EXPECT_EQ(disk.patience.patience(), kMost) << "and no more than that";
@@ -98,7 +98,7 @@ TEST(DiskPatience, ItIsForgotten) {
   Disk disk;
   for (int i = 0; i < 100; ++i) disk.write(io::seconds(1), io::seconds(1));
   EXPECT_GT(disk.patience.patience(), io::seconds(2));
-  disk.idle(io::seconds(3600 * 2));
+  disk.idle(io::seconds(std::int64_t{3600} * 2));
   EXPECT_EQ(disk.patience.patience(), kTimeout);
 }
 

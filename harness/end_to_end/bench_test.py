@@ -109,8 +109,8 @@ class Bench(unittest.TestCase):
 
     def test_overload(self):
         """An overload that offers no more than the peak proves nothing, nor one that counts what was not answered."""
-        # Ten peaks: a machine that others use may have shown a third of what it can do.
-        figures = self.run_bench("overload", "--clients", "8", "--times", "10", "--seconds", "2",
+        # Fifty peaks: one is measured in 0.3 s, and a disk that others use may stand still for most of that.
+        figures = self.run_bench("overload", "--clients", "8", "--times", "50", "--seconds", "2",
                                  "--dir", str(self.directory))
         self.assertLessEqual(SHARED | {"tps", "peak_tps", "burst_tps", "offered_tps", "goodput_ratio", "refused", "given_up",
                                        "leader_changes", "sent_p99_us"}, figures.keys())

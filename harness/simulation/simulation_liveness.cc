@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "harness/simulation/simulation.h"
+#include "harness/simulation/workloads/bank_operation.h"
 
 namespace reel::harness {
 namespace {
@@ -140,6 +141,14 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
     if (reader->takes_part && behind && !is_lost_in_core(reader->group, reader->position))
       return Laggard{"a reader is behind", {}, reader->group};
   }
+  const auto any_is_behind = [&](const auto& memories, GroupId group) {
+    return std::ranges::any_of(memories, [&](const auto& memory) {
+      return memory->lives > 0 && memory->position < high_water[group.value - 1] &&
+             !is_lost_in_core(group, memory->position);
+    });
+  };
+  if (any_is_behind(bank_memories_, kBankGroup)) return Laggard{"a teller is behind", {}, kBankGroup};
+  if (any_is_behind(list_memories_, kListGroup)) return Laggard{"a list client is behind", {}, kListGroup};
   for (std::uint32_t group = 1; group <= total_ && group_is_read_; ++group) {
     const TxnId next = oracles().reader_group().done_with(GroupId(group));
     if (next < high_water[group - 1] && !is_lost_in_core(GroupId(group), next))

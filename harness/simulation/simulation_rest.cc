@@ -70,9 +70,9 @@ void Simulation::rest() {
     return obstacle_to(sim::FaultKind::admin_truncate, options_) == nullptr &&
            world().decisions().one_in(key(when, NodeId()), one_in);
   };
-  // Seldom: what is dropped need not be mended.
-  const Unrest undropped =
-      core_ != voters_ && drops(Drawn::early_limit, 4) ? dropping_all_history() : Unrest();
+  // Seldom: what is dropped need not be mended. And not while readers may wait for what only the others have.
+  const bool drops_early = core_ != voters_ && !core_lacks_history() && drops(Drawn::early_limit, 4);
+  const Unrest undropped = drops_early ? dropping_all_history() : Unrest();
   if (undropped && !drop_in_core(undropped)) return;
   for (const NodeId id : voters_) {
     if (std::ranges::binary_search(core_, id) || !ledger_.beyond_mending(id)) continue;

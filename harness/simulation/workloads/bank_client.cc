@@ -72,6 +72,7 @@ class BankProgram final : public client::Driver {
     reader.group = kBankGroup;
     reader.seed = plan.seed;
     open_reader(reader);
+    memory_.position = TxnId();
     oracles.feed_opened(kBankGroup, plan.self, TxnId(0));
     client::SubmitterOptions submitter = plan.submitter;
     submitter.nodes = plan.nodes;
@@ -131,7 +132,6 @@ class BankProgram final : public client::Driver {
   Oracles& oracles_;
   ClientChoices choices_;
   std::map<std::uint32_t, Account> accounts_;  // the view
-  TxnId position_;                             // everything below it is in the view
   std::map<client::SubmitId, Order> orders_;   // outstanding
   std::uint64_t submits_ = 0;
   RepeatMarks repeats_;
@@ -255,7 +255,8 @@ std::optional<client::Prepared> BankProgram::prepare(Order& order, model::BankOp
 
 // What the submitter promises of the view that an attempt is made from.
 void BankProgram::check_view(const Order& order, const client::View& view) {
-  const std::optional<TxnId> applied = position_.value == 0 ? std::nullopt : std::optional(position_ - 1);
+  const std::optional<TxnId> applied =
+      memory_.position.value == 0 ? std::nullopt : std::optional(memory_.position - 1);
   if (view.applied != applied)
     oracles_.complain("submit-view", "an execution is not based on the newest view");
   if (!view.refusal) return;
@@ -283,7 +284,7 @@ void BankProgram::check_refusal(const Order& order, const Refusal& refusal, std:
 
 void BankProgram::on_transaction(const log::Transaction& transaction) {
   oracles_.fed(kBankGroup, plan_.self, transaction);
-  position_ = transaction.id + 1;
+  memory_.position = transaction.id + 1;
   if (const auto operation = parse_bank_operation(transaction.record.data)) {
     apply(*operation);
   } else {

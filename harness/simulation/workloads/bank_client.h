@@ -32,6 +32,7 @@ struct BankMemory {
   std::uint64_t lives = 0;
   std::uint64_t draws = 0;  // so that no life repeats another
   ClientHistory history;
+  TxnId position;  // in the feed; each life reads from the beginning
 };
 
 struct BankPlan {

@@ -54,6 +54,7 @@ class ListProgram final : public client::Driver {
     reader.group = kListGroup;
     reader.seed = plan.seed;
     open_reader(reader);
+    memory_.position = TxnId();
     oracles.feed_opened(kListGroup, plan.self, TxnId(0));
     client::SubmitterOptions submitter = plan.submitter;
     submitter.nodes = plan.nodes;
@@ -202,6 +203,7 @@ client::Prepared ListProgram::execute(Order& order) {
 
 void ListProgram::on_transaction(const log::Transaction& transaction) {
   oracles_.fed(kListGroup, plan_.self, transaction);
+  memory_.position = transaction.id + 1;
   const std::span<const std::byte> data = transaction.record.data;
   for (std::size_t at = 0; at + 16 <= data.size(); at += 16) {
     memory_.history.apply(io::load<std::uint64_t>(data.data() + at),

@@ -31,6 +31,7 @@ struct ListMemory {
   std::uint64_t draws = 0;   // so that no life repeats another
   std::uint64_t values = 0;  // nor a value
   ClientHistory history;
+  TxnId position;  // in the feed; each life reads from the beginning
 };
 
 struct ListPlan {
