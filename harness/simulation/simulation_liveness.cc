@@ -136,22 +136,22 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
       high_water[id_of_group - 1] = std::max(high_water[id_of_group - 1], group->state().next_id());
     }
   }
+  const auto is_behind = [&](GroupId group, TxnId next) {
+    return next < high_water[group.value - 1] && !is_lost_in_core(group, next);
+  };
   for (const auto& reader : reader_memories_) {
-    const bool behind = reader->position < high_water[reader->group.value - 1];
-    if (reader->takes_part && behind && !is_lost_in_core(reader->group, reader->position))
+    if (reader->takes_part && is_behind(reader->group, reader->position))
       return Laggard{"a reader is behind", {}, reader->group};
   }
   const auto any_is_behind = [&](const auto& memories, GroupId group) {
     return std::ranges::any_of(memories, [&](const auto& memory) {
-      return memory->lives > 0 && memory->position < high_water[group.value - 1] &&
-             !is_lost_in_core(group, memory->position);
+      return memory->lives > 0 && is_behind(group, memory->position);
     });
   };
   if (any_is_behind(bank_memories_, kBankGroup)) return Laggard{"a teller is behind", {}, kBankGroup};
   if (any_is_behind(list_memories_, kListGroup)) return Laggard{"a list client is behind", {}, kListGroup};
   for (std::uint32_t group = 1; group <= total_ && group_is_read_; ++group) {
-    const TxnId next = oracles().reader_group().done_with(GroupId(group));
-    if (next < high_water[group - 1] && !is_lost_in_core(GroupId(group), next))
+    if (is_behind(GroupId(group), oracles().reader_group().done_with(GroupId(group))))
       return Laggard{"the reader group is behind", {}, GroupId(group)};
   }
   // Where nothing more is written, a share that nobody reads is not behind.
@@ -163,9 +163,7 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
   }
   for (const auto& memory : view_memories_) {
     for (const auto& [group, next] : memory->applied) {
-      const bool behind = next < high_water[group.value - 1];
-      if (!memory->closed && behind && !is_lost_in_core(group, next))
-        return Laggard{"a view is behind", {}, group};
+      if (!memory->closed && is_behind(group, next)) return Laggard{"a view is behind", {}, group};
     }
   }
   return std::nullopt;

@@ -82,22 +82,13 @@ void Simulation::rest() {
   core_ = voters_;
   faults_->widen(undropped ? healed_and_operator() : healed());
   if (!come_to_rest(undropped)) return;
-  if (obstacle_to(sim::FaultKind::node_restart_all, options_) == nullptr) {
-    const RestWatch before = *rest_watch_;
-    if (!rests_after_power_loss()) return;
-    for (const NodeId id : core_) {
-      if (const DiskFinding* found = overlooked_damage(driver(id)->node(), before.scrubbed_file(id)))
-        world().fail("rest", "rest",
-                     "a node that was whole finds damage after a restart; " + found->what + ", in " +
-                         found->file + " of node " + std::to_string(id.value));
-    }
-    if (over()) return;
-  }
+  if (obstacle_to(sim::FaultKind::node_restart_all, options_) == nullptr && !rests_after_power_loss()) return;
   if (undropped || (drops(Drawn::last_limit, 2) && come_to_rest(dropping_all_history())))
     noticed_->marked("harness.history_is_gone", world().time());
 }
 
 bool Simulation::rests_after_power_loss() {
+  const RestWatch before = *rest_watch_;
   sim::CrashOrder order{.restart_after = kPowerReturns};
   order.disk.power = true;
   order.disk.loss = obstacle_to(sim::FaultKind::disk_crash_loss, options_) == nullptr;
@@ -108,7 +99,14 @@ bool Simulation::rests_after_power_loss() {
     return is_gentle() ? imbalance(driver(core_.front())->node(), able_to_lead(*cluster_, core_))
                        : std::nullopt;
   };
-  return come_to_rest(unbalanced);
+  if (!come_to_rest(unbalanced)) return false;
+  for (const NodeId id : core_) {
+    if (const DiskFinding* found = overlooked_damage(driver(id)->node(), before.scrubbed_file(id)))
+      world().fail("rest", "rest",
+                   "a node that was whole finds damage after a restart; " + found->what + ", in " +
+                       found->file + " of node " + std::to_string(id.value));
+  }
+  return !over();
 }
 
 std::vector<NodeId> Simulation::healed_and_operator() const {
