@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "harness/disk/provision.h"
+#include "harness/simulation/coordinator_watch.h"
 #include "harness/simulation/disk_survey.h"
 #include "harness/simulation/forgetting.h"
 #include "harness/simulation/leadership_watch.h"
@@ -90,6 +91,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   situations_ = std::make_unique<Situations>(voters_);
   service_watch_ = std::make_unique<ServiceWatch>();
   leadership_watch_ = std::make_unique<LeadershipWatch>(voters_.size());
+  coordinator_watch_ = std::make_unique<CoordinatorWatch>(voters_.size());
   add_step_observer(this);
   world().add_observer(this);
   world().counters().set_listener(this);
@@ -301,6 +303,7 @@ void Simulation::on_step(const node::Node& node, const io::Now& now, const node:
   if (!bad_service_) {
     auto found = service_watch_->on_step(node, now, event, effects);
     if (!found) found = leadership_watch_->on_step(node, now.monotonic, event, effects);
+    if (!found) found = coordinator_watch_->on_step(node, now.monotonic, event, effects);
     if (found)
       bad_service_ = model::violation(found->oracle, found->sentence, "; it was node ", node.stamp().node,
                                       ", in event ", world().events());
@@ -534,7 +537,8 @@ void Simulation::judge() {
 
 // Last of all: the same bug may well lose data later in the run, and that says more.
 void Simulation::judge_service() {
-  if (bad_service_) oracles().complain(bad_service_->oracle, bad_service_->sentence);
+  if (const auto& found = bad_service_ ? bad_service_ : traffic_.misconduct())
+    oracles().complain(found->oracle, found->sentence);
   for (GroupId id(1); settled_ && id.value <= total_; ++id) {
     const node::Group* group = driver(core_.front())->node().group(id);
     if (const char* lost = group == nullptr ? nullptr : lost_by_a_snapshot(*group, shape_.node.group.log))

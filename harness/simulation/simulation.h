@@ -44,6 +44,7 @@
 namespace reel::harness {
 
 struct RpcMachineOptions;
+class CoordinatorWatch;
 class LeadershipWatch;
 class ServiceWatch;
 
@@ -160,7 +161,9 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void add_backup_client();
   // All nodes, beginning with one that is drawn for this client.
   std::vector<NodeId> nodes_from_anywhere(NodeId client);
-  void add_client(NodeId id, sim::HostFactory factory, io::Rights more = io::Rights::none);
+  // `conduct`: of one that uses the client library.
+  void add_client(NodeId id, std::optional<Conduct> conduct, sim::HostFactory factory,
+                  io::Rights more = io::Rights::none);
 
   void advance(io::Instant until);
   void storm();
@@ -246,7 +249,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::optional<RestWatch> rest_watch_;  // in the third phase
   std::unique_ptr<ServiceWatch> service_watch_;
   std::unique_ptr<LeadershipWatch> leadership_watch_;
-  std::optional<model::Violation> bad_service_;  // the first that these two have found
+  std::unique_ptr<CoordinatorWatch> coordinator_watch_;
+  std::optional<model::Violation> bad_service_;  // the first that these three have found
   sim::Ledger ledger_;
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;

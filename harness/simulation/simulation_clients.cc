@@ -1,11 +1,31 @@
 // The clients of a simulated run: each is built from the shape, gets a memory that outlives its crashes, and a machine.
 #include <algorithm>
 
+#include "harness/simulation/caller_watch.h"
 #include "harness/simulation/rpc_machine.h"
 #include "harness/simulation/simulation.h"
 #include "io/wire/codec.h"
 
 namespace reel::harness {
+namespace {
+
+template <class Options>
+Pace pace_of(const Options& options) {
+  Pace pace{options.call_timeout, options.backoff_min, options.backoff_max};
+  if constexpr (requires { options.calls_in_flight_max; })
+    pace.calls_in_flight_max = options.calls_in_flight_max;
+  return pace;
+}
+
+// Rare branches bend the rules on purpose.
+void excuse(Conduct& conduct, const Rares& rare) {
+  if (rare.armed(rare_place("client.drops_what_came"))) conduct.feeds.reset();
+  if (rare.armed(rare_place("client.asks_another")) || rare.armed(rare_place("client.times_out_early")) ||
+      rare.armed(rare_place("client.retries_at_once")))
+    conduct.writes.reset();
+}
+
+}  // namespace
 
 void Simulation::add_clients() {
   add_appenders();
@@ -48,14 +68,15 @@ void Simulation::add_appenders() {
                       world().decisions().bits(key(Drawn::session, id, 1))};
     overload_memories_.push_back(client.kind == ClientKind::counted ? nullptr
                                                                     : std::make_unique<OverloadMemory>());
+    const Conduct conduct{.writes = pace_of(plan.appender)};
     if (OverloadMemory* load = overload_memories_.back().get()) {
       load->greedy = client.kind == ClientKind::greedy;
-      add_client(id, [this, id, plan, &memory, load](io::Ports& ports) {
+      add_client(id, conduct, [this, id, plan, &memory, load](io::Ports& ports) {
         return make_overload_client(ports, id, plan, quiet_, memory, *load, oracles(), world().decisions());
       });
       continue;
     }
-    add_client(id, [this, id, plan, &memory](io::Ports& ports) -> std::unique_ptr<io::Host> {
+    add_client(id, conduct, [this, id, plan, &memory](io::Ports& ports) -> std::unique_ptr<io::Host> {
       return std::make_unique<AppendProgram>(ports, id, plan, memory, oracles(), world().decisions());
     });
   }
@@ -86,9 +107,10 @@ void Simulation::add_readers() {
     reader_memories_.push_back(
         std::make_unique<ReaderMemory>(ReaderMemory{plan.reader.group, TxnId(), takes_part(id)}));
     TxnId& position = reader_memories_.back()->position;
-    add_client(id, [this, id, plan, &position](io::Ports& ports) -> std::unique_ptr<io::Host> {
-      return std::make_unique<FeedProgram>(ports, id, plan, position, oracles());
-    });
+    add_client(id, Conduct{.feeds = pace_of(plan.reader)},
+               [this, id, plan, &position](io::Ports& ports) -> std::unique_ptr<io::Host> {
+                 return std::make_unique<FeedProgram>(ports, id, plan, position, oracles());
+               });
   }
 }
 
@@ -106,7 +128,7 @@ void Simulation::add_log_clients() {
     log_memories_.push_back(std::make_unique<LogClientMemory>());
     LogClientMemory& memory = *log_memories_.back();
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+    add_client(plan.self, std::nullopt, [this, plan, &memory](io::Ports& ports) {
       return make_log_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
@@ -131,7 +153,7 @@ void Simulation::add_lock_clients() {
     lock_memories_.push_back(std::make_unique<LockClientMemory>());
     LockClientMemory& memory = *lock_memories_.back();
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+    add_client(plan.self, std::nullopt, [this, plan, &memory](io::Ports& ports) {
       return make_lock_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
@@ -149,7 +171,7 @@ void Simulation::add_stream_clients() {
     plan.think_mean = shape_.storm / (4 * std::int64_t{shape_.streams});
     StreamMemory& memory = *stream_memories_.emplace_back(std::make_unique<StreamMemory>());
     if (!takes_part(plan.self)) memory.operations.ended = plan.streams;
-    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+    add_client(plan.self, Conduct{.writes = pace_of(plan.appender)}, [this, plan, &memory](io::Ports& ports) {
       return make_stream_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
@@ -176,7 +198,8 @@ void Simulation::add_bank_clients() {
     bank_memories_.push_back(std::make_unique<BankMemory>());
     BankMemory& memory = *bank_memories_.back();
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+    const Conduct conduct{.writes = pace_of(plan.submitter), .feeds = pace_of(plan.reader)};
+    add_client(plan.self, conduct, [this, plan, &memory](io::Ports& ports) {
       return make_bank_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
@@ -204,7 +227,8 @@ void Simulation::add_list_clients() {
     list_memories_.push_back(std::make_unique<ListMemory>());
     ListMemory& memory = *list_memories_.back();
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+    const Conduct conduct{.writes = pace_of(plan.submitter), .feeds = pace_of(plan.reader)};
+    add_client(plan.self, conduct, [this, plan, &memory](io::Ports& ports) {
       return make_list_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
@@ -231,9 +255,13 @@ void Simulation::add_group_clients() {
     members_.push_back(plan.self);
     member_memories_.push_back(std::make_unique<MemberMemory>());
     MemberMemory& memory = *member_memories_.back();
-    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
-      return make_group_member(ports, plan, memory, oracles(), world().decisions());
-    });
+    // Its feeds have no pace: they come and go with its shares.
+    Pace reports = pace_of(plan.client.group_reader);
+    reports.call_timeout = std::min(reports.call_timeout, plan.patience / 3);
+    add_client(plan.self, Conduct{.reports = reports, .patience = plan.patience},
+               [this, plan, &memory](io::Ports& ports) {
+                 return make_group_member(ports, plan, memory, oracles(), world().decisions());
+               });
   }
   OperatorPlan plan;
   plan.call_codec = &wire::kClientCallCodec;
@@ -248,7 +276,7 @@ void Simulation::add_group_clients() {
   operator_memory_ = std::make_unique<OperatorMemory>();
   operator_takes_part_ = takes_part(plan.self);
   add_client(
-      plan.self,
+      plan.self, std::nullopt,
       [this, plan](io::Ports& ports) {
         return make_operator(ports, plan, *operator_memory_, oracles(), world().decisions());
       },
@@ -265,7 +293,7 @@ void Simulation::add_group_admin() {
   plan.think_mean = shape_.storm / (2 * std::int64_t{shape_.group_admin_operations});
   if (!takes_part(plan.self)) group_admin_memory_.answered = plan.operations;
   add_client(
-      plan.self,
+      plan.self, std::nullopt,
       [this, plan](io::Ports& ports) {
         return make_group_admin(ports, plan, group_admin_memory_, oracles(), world().decisions());
       },
@@ -292,7 +320,8 @@ void Simulation::add_view_clients() {
     view_memories_.push_back(std::make_unique<ViewMemory>());
     ViewMemory& memory = *view_memories_.back();
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+    // No pace: it mounts partitions anew, and shows its library answers that no node gave.
+    add_client(plan.self, Conduct{}, [this, plan, &memory](io::Ports& ports) {
       return make_view_client(ports, plan, memory, view_truth_, oracles(), world().decisions());
     });
   }
@@ -310,7 +339,7 @@ void Simulation::add_query_clients() {
     query_memories_.push_back(std::make_unique<QueryMemory>());
     QueryMemory& memory = *query_memories_.back();
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    add_client(plan.self, [this, plan, &memory](io::Ports& ports) {
+    add_client(plan.self, std::nullopt, [this, plan, &memory](io::Ports& ports) {
       return make_query_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
@@ -328,7 +357,7 @@ void Simulation::add_backup_client() {
   backup_memory_ = std::make_unique<BackupMemory>();
   if (!takes_part(plan.self)) backup_memory_->steps = steps;
   add_client(
-      plan.self,
+      plan.self, std::nullopt,
       [this, plan](io::Ports& ports) {
         return make_backup_client(ports, plan, *backup_memory_, oracles(), world().decisions());
       },
@@ -342,13 +371,18 @@ std::vector<NodeId> Simulation::nodes_from_anywhere(NodeId client) {
   return nodes;
 }
 
-void Simulation::add_client(NodeId id, sim::HostFactory factory, io::Rights more) {
+void Simulation::add_client(NodeId id, std::optional<Conduct> conduct, sim::HostFactory factory,
+                            io::Rights more) {
+  if (conduct) {
+    conduct->nodes = voters_.size();
+    excuse(*conduct, rare_);
+  }
   sim::MachineOptions machine;
   machine.id = id;
   machine.role = sim::MachineRole::client;
   machine.rights = machine.rights | more;
-  machine.factory = [this, id, program = std::move(factory)](io::Ports& ports) {
-    return traffic_.tap(world(), id, ports, program);
+  machine.factory = [this, id, conduct, program = std::move(factory)](io::Ports& ports) {
+    return traffic_.tap(world(), id, ports, program, conduct);
   };
   if (shape_.rpc) {
     machine.factory = [this, id, rights = machine.rights,

@@ -2,68 +2,100 @@
 
 #include <algorithm>
 
+#include "harness/simulation/caller_watch.h"
+
 namespace reel::harness {
-namespace {
 
 // Between a client's program and its ports. A client has no peers, and nobody calls it.
-class TappedClient final : public io::Host, private io::Remote {
+class Traffic::TappedClient final : public io::Host, private io::Remote, private io::Clock {
  public:
-  TappedClient(const sim::World& world, NodeId self, io::Ports& ports, const sim::HostFactory& program,
-               std::vector<Traffic::Call>& open, Traffic::Exchange& last)
-      : world_(world),
+  TappedClient(Traffic& traffic, const sim::World& world, NodeId self, io::Ports& ports,
+               const sim::HostFactory& program, const std::optional<Conduct>& conduct)
+      : traffic_(traffic),
+        world_(world),
         self_(self),
-        remote_(ports.remote),
-        open_(open),
-        last_(last),
-        ports_{ports.clock, ports.network, ports.disk, ports.service, *this},
+        outer_(ports),
+        open_(traffic.open_calls_[self]),
+        watch_(conduct),
+        ports_{*this, ports.network, ports.disk, ports.service, *this},
         program_(program(ports_)) {}
   ~TappedClient() override {
+    watch_.reset();
     program_.reset();  // it may still call
     open_.clear();
   }
 
-  void on_start() override { program_->on_start(); }
-  void on_wake() override { program_->on_wake(); }
-  void on_disk(io::DiskResult result) override { program_->on_disk(std::move(result)); }
+  void on_start() override {
+    turn([&] { program_->on_start(); });
+  }
+  void on_wake() override {
+    turn([&] { program_->on_wake(); });
+  }
+  void on_disk(io::DiskResult result) override {
+    turn([&] { program_->on_disk(std::move(result)); });
+  }
   void on_reply(io::CallId id, io::Parcel body) override {
-    end(id, body);
-    program_->on_reply(id, std::move(body));
+    turn([&] {
+      end(id, body);
+      program_->on_reply(id, std::move(body));
+    });
   }
   void on_call_failed(io::CallId id) override {
-    end(id, std::nullopt);
-    program_->on_call_failed(id);
+    turn([&] {
+      end(id, std::nullopt);
+      program_->on_call_failed(id);
+    });
   }
 
  private:
+  io::Now now() const override { return outer_.clock.now(); }
+  void wake_at(io::Instant time) override {
+    alarm_ = time;
+    outer_.clock.wake_at(time);
+  }
   void call(NodeId to, io::CallId id, io::Parcel body) override {
     open_.push_back({id, to, body});
-    remote_.call(to, id, std::move(body));
+    if (watch_) watch_->on_call(id, to, body.get<ClientCall>());
+    outer_.remote.call(to, id, std::move(body));
   }
   void cancel(io::CallId id) override {
-    std::erase_if(open_, [id](const Traffic::Call& each) { return each.id == id; });
-    remote_.cancel(id);
+    std::erase_if(open_, [id](const Call& each) { return each.id == id; });
+    if (watch_) watch_->on_cancel(id);
+    outer_.remote.cancel(id);
+  }
+
+  template <class Tell>
+  void turn(const Tell& tell) {
+    if (watch_) watch_->on_turn(now().monotonic, alarm_);
+    tell();
+    if (!watch_ || watch_->complaint() == nullptr || traffic_.misconduct_) return;
+    traffic_.misconduct_ = model::violation("conduct", watch_->complaint(), "; it was client ", self_,
+                                            ", in event ", world_.events());
   }
   void end(io::CallId id, std::optional<io::Parcel> reply) {
-    const auto call = std::ranges::find(open_, id, &Traffic::Call::id);
+    const auto call = std::ranges::find(open_, id, &Call::id);
     if (call == open_.end()) return;
-    last_ = {world_.events(), self_, std::move(*call), std::move(reply)};
+    if (watch_)
+      watch_->on_reply(id, reply && reply->is<ClientReply>() ? &reply->get<ClientReply>() : nullptr);
+    traffic_.last_exchange_ = {world_.events(), self_, std::move(*call), std::move(reply)};
     open_.erase(call);
   }
 
+  Traffic& traffic_;
   const sim::World& world_;
   NodeId self_;
-  io::Remote& remote_;
-  std::vector<Traffic::Call>& open_;
-  Traffic::Exchange& last_;
+  io::Ports outer_;
+  std::vector<Call>& open_;
+  std::optional<CallerWatch> watch_;
+  io::Instant alarm_ = io::kNever;
   io::Ports ports_;
   std::unique_ptr<io::Host> program_;
 };
 
-}  // namespace
-
 std::unique_ptr<io::Host> Traffic::tap(const sim::World& world, NodeId client, io::Ports& ports,
-                                       const sim::HostFactory& program) {
-  return std::make_unique<TappedClient>(world, client, ports, program, open_calls_[client], last_exchange_);
+                                       const sim::HostFactory& program,
+                                       const std::optional<Conduct>& conduct) {
+  return std::make_unique<TappedClient>(*this, world, client, ports, program, conduct);
 }
 
 void Traffic::on_step(const node::Node& node, const io::Now&, const node::Event& event,

@@ -1,5 +1,5 @@
 // What programs have said and wait for, as they see it: the simulated network knows of RPC only the bytes. For people who inspect a
-// run; nothing in the run depends on it.
+// run, and for caller_watch.h; the course of a run does not depend on it.
 #pragma once
 
 #include <cstddef>
@@ -10,10 +10,13 @@
 #include <utility>
 #include <vector>
 
+#include "model/violation.h"
 #include "node/driver.h"
 #include "sim/world.h"
 
 namespace reel::harness {
+
+struct Conduct;
 
 class Traffic final : public node::StepObserver {
  public:
@@ -32,9 +35,11 @@ class Traffic final : public node::StepObserver {
     std::optional<io::Parcel> reply;  // none: the call failed
   };
 
-  // Makes the program of a client, and listens to its calls. What it gives must not outlive this.
+  // Makes the program of a client, and listens to its calls. What it gives must not outlive this. Without a `conduct` it is
+  // not judged.
   [[nodiscard]] std::unique_ptr<io::Host> tap(const sim::World& world, NodeId client, io::Ports& ports,
-                                              const sim::HostFactory& program);
+                                              const sim::HostFactory& program,
+                                              const std::optional<Conduct>& conduct);
   void on_step(const node::Node& node, const io::Now& now, const node::Event& event,
                const node::Effects& effects) override;
 
@@ -44,11 +49,16 @@ class Traffic final : public node::StepObserver {
   const Exchange& last_exchange() const { return last_exchange_; }
   // By sender and receiver, if steps are observed: what was sent since the last message that arrived. It is under way, or lost.
   const std::map<std::pair<NodeId, NodeId>, std::deque<PeerMessage>>& unheard() const { return unheard_; }
+  // The first of any client.
+  const std::optional<model::Violation>& misconduct() const { return misconduct_; }
 
  private:
+  class TappedClient;
+
   std::map<NodeId, std::vector<Call>> open_calls_;
   Exchange last_exchange_;
   std::map<std::pair<NodeId, NodeId>, std::deque<PeerMessage>> unheard_;
+  std::optional<model::Violation> misconduct_;
 };
 
 }  // namespace reel::harness

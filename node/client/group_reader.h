@@ -8,7 +8,8 @@
 //   reported when it loses a share is handed over again by the next one.
 // - Only what the application said it is done with is reported.
 // - Nothing is handed over of a share that may be another's by now: when the coordinator has not answered within the
-//   member's patience, counted from when the answered report was sent, all shares are given up here, too.
+//   member's patience, counted from when the answered report was sent, all shares are given up here, too. That counts on clocks of
+//   equal speed, and on no release arriving after the share was read on; positions do not.
 // - A revoked share is read no more; it is released as soon as the application is done with what it was handed. When
 //   whoever waited for it is gone before that, it is read on.
 // - That a share's history is dropped ends the member only if the coordinator says afterwards that the share is still its own, and

@@ -349,6 +349,7 @@ bool Submitter::has_something_to_execute() const {
 void Submitter::pump(const io::Now& now, Calls& out) {
   if (failure_) return;
   time_out(now, out);
+  take_back(now, out);
   while (!deadlines_.empty() && deadlines_.begin()->first <= now.monotonic) {
     give_up(deadlines_.begin()->second, Ending::deadline, now);
   }
@@ -471,6 +472,18 @@ void Submitter::time_out(const io::Now& now, Calls& out) {
     lose(sent, NodeId(), options_.backoff_min, now);
   }
   if (bytes) timeout_.expired(*bytes);
+}
+
+// From a node that was left. Each of these calls would keep the next node waiting until its own time is over.
+void Submitter::take_back(const io::Now& now, Calls& out) {
+  std::erase_if(calls_, [&](const auto& entry) {
+    const auto& [call, sent] = entry;
+    if (sent.to == target()) return false;
+    out.cancel(call);
+    forget_call(sent);
+    lose(sent, NodeId(), io::Duration{0}, now);
+    return true;
+  });
 }
 
 bool Submitter::on_failed(io::CallId call, const io::Now& now, Calls&) {

@@ -19,7 +19,8 @@
 // sent by the next pump().
 //
 // Failures: nodes that do not lead, do not answer or are overloaded are asked again, others in turn, with pauses, until the
-// deadline; then the request is resolved. Unauthorized and no_such_partition end everything (failure()).
+// deadline; then the request is resolved. A node is left with all its calls at once, so a silent one costs one timeout.
+// Unauthorized and no_such_partition end everything (failure()).
 //
 // Cost: O(log outstanding) a submit and an attempt, one copy of its bytes.
 #pragma once
@@ -244,6 +245,7 @@ class Submitter {
   void send_resolves(const io::Now& now, Calls& out);
   void send_ready(const io::Now& now, Calls& out);
   void time_out(const io::Now& now, Calls& out);
+  void take_back(const io::Now& now, Calls& out);
   void forget_call(const Sent& sent);
   void lose(const Sent& sent, NodeId hint, io::Duration at_least, const io::Now& now);
   void succeeded(const io::Now& now);

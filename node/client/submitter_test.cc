@@ -106,6 +106,23 @@ TEST(Submitter, OpensItsSessionBeforeItSendsAnythingOfValue) {
   EXPECT_EQ(append_of(sent[0]).first, Sequence(2));
 }
 
+// Each call of the window could be waited for in its own time: a dead leader would cost up to two timeouts.
+TEST(Submitter, LeavesASilentNodeWithAllItsCalls) {
+  Bench bench;
+  bench.submit();
+  bench.open();
+  ASSERT_EQ(bench.pump(0).size(), 1u);
+  bench.submit();
+  std::int64_t ms = 1900;
+  ASSERT_EQ(bench.pump(ms).size(), 1u);
+  const auto again = bench.pump_on(ms);
+  ASSERT_EQ(again.size(), 1u);
+  EXPECT_LE(ms, 2005);
+  EXPECT_EQ(again[0].to, NodeId(2));
+  EXPECT_EQ(append_of(again[0]).count, 2u);
+  EXPECT_EQ(bench.calls.cancels().size(), 2u);
+}
+
 // Submits of one turn could each cost a call, or a call could grow without bound.
 TEST(Submitter, BatchesWhatIsReady) {
   Bench bench;

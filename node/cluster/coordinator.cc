@@ -12,6 +12,13 @@ CallError not_leader() {
                   "this node does not lead partition 0: ask the leader and repeat the request");
 }
 
+CallError not_now(std::string why) {
+  CallError error =
+      error_of(ErrorCode::overloaded, std::move(why) + ": repeat the request after the time given");
+  error.retry_after = io::milliseconds(20);
+  return error;
+}
+
 // What every node can read again from the log: an entry that one of them cannot apply stops them all, for good.
 bool is_well_formed(const ReaderGroupCall& call) {
   const io::Duration least = call.verb == ReaderGroupCall::Verb::join ? kReaderPatienceMin : io::Duration{0};
@@ -56,6 +63,8 @@ std::expected<void, std::string_view> Coordinator::apply(std::span<const std::by
   if (applied && leads_) {
     for (const ClusterState::Joined& joined : state_.joined())
       joined_.push_back({joined.name, joined.member});
+    // At once: the owner may be told to read on, and then the same heir may come back.
+    releases_.clear_if([this](const ShareKey& key) { return awaited(key) == nullptr; });
   }
   return applied;
 }
@@ -82,10 +91,7 @@ bool Coordinator::on_call(io::CallId call, const ClientCall& body, const io::Now
     return true;
   const bool full = queue_.size() + waiters_.size() >= kWaitingCallsMax;
   if (full || REEL_BUGGIFY(rare_, "cluster.overloaded_early", call.value, at)) {
-    CallError error =
-        error_of(ErrorCode::overloaded, "too much is waiting here: repeat the request after the time given");
-    error.retry_after = io::milliseconds(20);
-    out.push_back({call, std::move(error)});
+    out.push_back({call, not_now("too much is waiting here")});
     return false;
   }
   queue_.push_back({call, body});
@@ -179,6 +185,8 @@ ClientReply Coordinator::answer(const ClientCall& body) const {
   if (!is_member && report->verb != ReaderGroupCall::Verb::leave) {
     return error_of(ErrorCode::expired, "this is no member of the reader group: join it again");
   }
+  if (is_member && losers_.contains({report->name, report->member}))
+    return not_now("this member was late, and its shares are changing hands");
   ReaderGroupResult result;
   if (group != nullptr) {
     result.members = static_cast<std::uint32_t>(group->members().size());
@@ -260,6 +268,8 @@ void Coordinator::follow(Answers& out) {
   silences_.clear();
   joined_.clear();
   releases_.clear();
+  losers_.clear();
+  losses_.clear();
   leads_ = false;
 }
 
@@ -292,20 +302,31 @@ void Coordinator::wake(const io::Now& now) {
   for (const MemberKey& key : joined_) {
     const ReaderGroup* group = state_.find(key.name);
     const bool is_member = group != nullptr && group->members().contains(key.member);
-    if (is_member && !silences_.has(key)) silences_.set(key, now.monotonic + group->members().at(key.member));
+    // An alarm that is set already may be from before it was out.
+    if (is_member) silences_.set(key, now.monotonic + group->members().at(key.member));
   }
   joined_.clear();
   while (const auto late = silences_.take_due(now.monotonic)) {
     const ReaderGroup* group = state_.find(late->name);
     if (group == nullptr || !group->members().contains(late->member)) continue;
-    queue_.push_back({io::CallId(), Command(ExpireMember{late->name, late->member})});
+    take_from(*late, ExpireMember{late->name, late->member});
   }
   while (const auto due = releases_.take_due(now.monotonic)) {
-    const ReaderGroup* group = state_.find(due->name);
-    const ReaderGroup::Share* share = group == nullptr ? nullptr : group->find(due->group);
-    if (share == nullptr || share->epoch != due->epoch || share->heir != due->heir) continue;
-    queue_.push_back({io::CallId(), Command(RevokeShare{due->name, due->group, due->epoch})});
+    const ReaderGroup::Share* share = awaited(*due);
+    REEL_ASSERT(share != nullptr);
+    take_from({due->name, share->owner}, RevokeShare{due->name, due->group, due->epoch});
   }
+}
+
+const ReaderGroup::Share* Coordinator::awaited(const ShareKey& key) const {
+  const ReaderGroup* group = state_.find(key.name);
+  const ReaderGroup::Share* share = group == nullptr ? nullptr : group->find(key.group);
+  return share != nullptr && share->epoch == key.epoch && share->heir == key.heir ? share : nullptr;
+}
+
+void Coordinator::take_from(const MemberKey& loser, Command command) {
+  losers_.insert(loser);
+  queue_.push_back({io::CallId(), std::move(command), loser});
 }
 
 io::Instant Coordinator::deadline() const {
@@ -344,6 +365,7 @@ std::vector<std::byte> Coordinator::take_entry(Index index, const raft::Configur
     if (!commands.empty() && bytes + more > kEntryBytes) break;
     bytes += more;
     commands.push_back(std::move(command));
+    if (first.loser) losses_.emplace_back(index, std::move(*first.loser));
     if (own == nullptr && first.call.value != 0) {
       waiters_.emplace(index, Waiter{first.call, std::move(std::get<ClientCall>(first.what))});
     }
@@ -353,6 +375,8 @@ std::vector<std::byte> Coordinator::take_entry(Index index, const raft::Configur
 }
 
 void Coordinator::answer_applied(Index applied, Answers& out) {
+  for (; !losses_.empty() && losses_.front().first <= applied; losses_.pop_front())
+    losers_.erase(losers_.find(losses_.front().second));
   while (!waiters_.empty() && waiters_.begin()->first <= applied) {
     const Waiter& waiter = waiters_.begin()->second;
     out.push_back({waiter.call, answer(waiter.body)});

@@ -11,11 +11,13 @@
 //   delayed copy of its joining is put out like any other.
 // - A member is put out only after its leader has not heard of it for its whole patience; a new leader begins to count
 //   anew.
+// - So an answer is a lease, for the member's patience from when its call arrived. Between the decision to put a member out, or to
+//   take a share from it, and that being applied, the member gets none: it is told to ask again.
 // - A partition that another member waits for goes to it at the latest when its owner's patience has passed since the
 //   leader noticed.
 //
 // Bounds: kWaitingCallsMax calls wait; one entry carries kEntryCommandsMax commands of kEntryBytes.
-// Cost: O(log members) a call; an alarm per member or partition that is late.
+// Cost: O(log members) a call; an alarm per member or partition that is late; O(those partitions) an entry.
 #pragma once
 
 #include <deque>
@@ -125,6 +127,12 @@ class Coordinator {
       by_time_.erase({it->second, key});
       at_.erase(it);
     }
+    template <class Predicate>
+    void clear_if(const Predicate& is_void) {
+      std::erase_if(at_, [&](const auto& alarm) {
+        return is_void(alarm.first) && by_time_.erase({alarm.second, alarm.first}) > 0;
+      });
+    }
     bool has(const Key& key) const { return at_.contains(key); }
     io::Instant first() const { return by_time_.empty() ? io::kNever : by_time_.begin()->first; }
     std::optional<Key> take_due(io::Instant now) {
@@ -145,6 +153,7 @@ class Coordinator {
   struct Queued {
     io::CallId call;
     std::variant<ClientCall, Command> what;  // a command is the leader's own
+    std::optional<MemberKey> loser{};        // whom that takes something from
   };
   struct Waiter {
     io::CallId call;
@@ -153,6 +162,9 @@ class Coordinator {
 
   void hear(const ReaderGroupCall& call, const io::Now& now);
   void watch_releases(const io::Now& now);
+  // nullptr: that heir waits for it no more.
+  const ReaderGroup::Share* awaited(const ShareKey& key) const;
+  void take_from(const MemberKey& loser, Command command);
   bool says_something_new(const ClientCall& body) const;
   ClientReply retention_of(GroupId wanted) const;
   Command command_of(const ClientCall& body, const raft::Configuration& configuration) const;
@@ -169,7 +181,9 @@ class Coordinator {
   Alarms<MemberKey> silences_;
   std::vector<MemberKey> joined_;  // applied since the last wake()
   Alarms<ShareKey> releases_;
-  std::map<GroupId, std::string> needs_;  // none is empty
+  std::multiset<MemberKey> losers_;  // of commands that are queued, or proposed and not applied
+  std::deque<std::pair<Index, MemberKey>> losses_;  // those that are proposed, in order
+  std::map<GroupId, std::string> needs_;            // none is empty
 };
 
 }  // namespace reel::cluster

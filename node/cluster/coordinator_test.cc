@@ -194,6 +194,38 @@ TEST_F(CoordinatorTest, WhatIsNotReleasedIsTaken) {
   EXPECT_EQ(coordinator.state().find("g")->waiting(), 0u);
 }
 
+TEST_F(CoordinatorTest, WhoIsBeingPutOutGetsNoLease) {
+  // It would read for a whole patience what is another's a moment later.
+  join(1, kAnn);
+  settle();
+  pass(io::seconds(3));
+  ASSERT_TRUE(propose());
+  join(2, kAnn);
+  EXPECT_EQ(take<CallError>(2).code, ErrorCode::overloaded);
+  commit();
+  pass(io::seconds(2));
+  join(3, kAnn);
+  settle();
+  EXPECT_EQ(take<ReaderGroupResult>(3).shares.size(), 4u);
+  EXPECT_EQ(coordinator.deadline(), now.monotonic + io::seconds(3));
+}
+
+TEST_F(CoordinatorTest, AnHeirThatComesBackWaitsAnew) {
+  // Meanwhile the owner was told to read on.
+  join(1, kAnn);
+  join(2, kBob, io::seconds(2));
+  settle();
+  pass(io::seconds(2));
+  settle();
+  call(3, ReaderGroupCall{"g", kAnn, ReaderGroupCall::Verb::report, {}, {}});
+  for (const ReaderShare& share : take<ReaderGroupResult>(3).shares) EXPECT_FALSE(share.revoked);
+  join(4, kBob);
+  settle();
+  pass(io::seconds(2));
+  settle();
+  EXPECT_EQ(coordinator.state().find("g")->shares_of(kAnn).size(), 4u);
+}
+
 TEST_F(CoordinatorTest, WhoeverWaitsNextWaitsAsLong) {
   // With the time that another one has waited, a share would be taken from an owner that was only just asked for it.
   constexpr MemberId kCid{0, 3};

@@ -83,7 +83,8 @@ class BankProgram final : public client::Driver {
     submitter.seed = choices_.bits();
     submitter.attempts_max = 2 + static_cast<std::uint32_t>(choices_.below(8));
     submitter.call_transactions_max = 1 + static_cast<std::uint32_t>(choices_.below(8));
-    submitter.calls_in_flight_max = 1 + static_cast<std::uint32_t>(choices_.below(4));
+    submitter.calls_in_flight_max =
+        std::min(submitter.calls_in_flight_max, 1 + static_cast<std::uint32_t>(choices_.below(4)));
     open_submitter(submitter);
   }
 

@@ -1,0 +1,128 @@
+// How the client library treats a cluster, as its calls show (oracle `conduct`). A client that hammers a node, or sits at a dead one,
+// gets all its answers in the end. A *conversation* is a client's writes to one partition, its feed of one, or its reports as a member.
+//
+//   window    a request is in one call at a time, a partition has one feed; writes keep to their window, which is one call from a
+//             failure to the next success
+//   timeout   a silent call is given up when its time is over, and not before; that time doubles at most once in a round of all nodes
+//   pause     after a failure it doubles from backoff_min to backoff_max, less a jitter of up to a half; it is as long as an overloaded
+//             node has asked for; the first hint may be followed without one
+//   target    a hint is followed, a silent node is left, a leader that answers is kept
+//   lease     a member reports once in a third of its patience, and has feeds only of shares that the last answer has left it, until
+//             its patience from that report is over. The leader's side of this is in coordinator_watch.h
+//
+// A client is judged by its own clock. Time in which it had asked to be woken, and was not, does not count against it.
+//
+// Cost: O(open calls) for a call and for a turn.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "io/ports/service.h"
+#include "io/ports/time.h"
+#include "node/client_message.h"
+
+namespace reel::harness {
+
+// Of a conversation: what the library's options of these names say.
+struct Pace {
+  io::Duration call_timeout{};
+  io::Duration backoff_min{};
+  io::Duration backoff_max{};
+  std::uint32_t calls_in_flight_max = 1;
+};
+
+// What one client is held to. Without a pace a conversation must only not ask for the same thing twice at once.
+struct Conduct {
+  std::size_t nodes = 1;
+  std::optional<Pace> writes{};
+  std::optional<Pace> feeds{};
+  std::optional<Pace> reports{};
+  io::Duration patience{};  // of one that reports
+};
+
+// Of one life of one client.
+class CallerWatch {
+ public:
+  explicit CallerWatch(const Conduct& conduct) : conduct_(conduct) {}
+
+  // Before the client hears of anything. `alarm`: when it has asked to be woken.
+  void on_turn(io::Instant now, io::Instant alarm);
+  void on_call(io::CallId id, NodeId to, const ClientCall& body);
+  // nullptr: the call failed.
+  void on_reply(io::CallId id, const ClientReply* reply);
+  void on_cancel(io::CallId id);
+
+  // The first thing that was wrong; nullptr: nothing.
+  const char* complaint() const { return complaint_; }
+
+ private:
+  static constexpr io::Instant kLongAgo{INT64_MIN};
+
+  enum class Topic : std::uint8_t { writes, feed, reports };
+  // What a call is about: sequences of a session, or a member.
+  struct Subject {
+    SessionId session{};
+    Sequence first{};
+    std::uint32_t count = 0;  // 0: it is no append
+    MemberId member{};
+    bool leaves = false;
+    bool operator==(const Subject&) const = default;
+  };
+  // Of the next call of a conversation.
+  struct Expectation {
+    NodeId to{};      // 0: anybody,
+    NodeId not_to{};  // but this one
+    io::Instant not_before = kLongAgo;
+    io::Instant due = io::kNever;  // if it repeats `failed`
+    Subject failed{};
+  };
+  struct Conversation {
+    Topic topic{};
+    GroupId group{};
+    std::optional<Pace> pace{};
+    Subject last{};
+    Expectation next{};
+    bool is_confirmed = false;  // a call has succeeded since the last failure
+    // Since the last success. Calls that were under way together may count as one failure, or each.
+    std::uint32_t failures_min = 0;
+    std::uint32_t failures_max = 0;
+    std::uint32_t given_up = 0;   // calls, ever
+    std::uint64_t failed_in = 0;  // the turn of the last failure
+  };
+  struct Call {
+    io::CallId id;
+    NodeId to;
+    Conversation* conversation = nullptr;
+    Subject subject;
+    std::uint64_t turn = 0;
+    io::Instant made_at;
+    io::Instant expires_min = io::kNever;
+    io::Instant expires_max = io::kNever;
+  };
+
+  Conversation* conversation_of(const ClientCall& body);
+  static Subject subject_of(const ClientCall& body);
+  void check_window(const Call& call);
+  void check_expectation(const Call& call);
+  void check_lease(GroupId read, io::Instant until);
+  std::optional<Call> end(io::CallId id);
+  void failed(const Call& call, const CallError* error);
+  void complain_if(bool wrong, const char* sentence);
+
+  Conduct conduct_;
+  std::map<std::pair<Topic, GroupId>, Conversation> conversations_;
+  std::vector<Call> open_;  // the oldest first
+  std::vector<ReaderShare> shares_;
+  io::Instant lease_end_ = kLongAgo;
+  std::uint64_t turn_ = 0;
+  io::Instant now_ = kLongAgo;
+  io::Instant idle_until_ = kLongAgo;  // of its own will
+  const char* complaint_ = nullptr;
+};
+
+}  // namespace reel::harness
