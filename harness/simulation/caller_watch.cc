@@ -23,6 +23,7 @@ bool asks_for_a_repeat(ErrorCode code) {
 
 void CallerWatch::on_turn(io::Instant now, io::Instant alarm) {
   if (alarm > now_) idle_until_ = std::min(now, alarm);
+  if (conduct_.submits != nullptr && conduct_.writes) check_progress(alarm);
   now_ = now;
   ++turn_;
   for (const Call& call : open_) {
@@ -42,10 +43,11 @@ void CallerWatch::on_call(io::CallId id, NodeId to, const ClientCall& body) {
     conversation->next = {};
     conversation->failures_min = 0;
   }
+  const auto* feed = std::get_if<FeedCall>(&body);
+  if (feed != nullptr) viewed_ = feed->from;
   check_window(call);
   if (const auto& pace = conversation->pace) {
     check_expectation(call);
-    const auto* feed = std::get_if<FeedCall>(&body);
     const io::Instant answer_due = feed == nullptr ? now_ : now_ + feed->wait;
     call.expires_min = answer_due + pace->call_timeout;
     call.expires_max = answer_due + doubled(pace->call_timeout, conversation->given_up / conduct_.nodes);
@@ -58,13 +60,16 @@ void CallerWatch::on_reply(io::CallId id, const ClientReply* reply) {
   const std::optional<Call> call = end(id);
   if (!call) return;
   const auto* error = std::get_if<CallError>(reply);
+  if (error != nullptr) put_off_until_ = std::max(put_off_until_, now_ + error->retry_after);
   if (reply == nullptr || error != nullptr) return failed(*call, error);
   Conversation& conversation = *call->conversation;
   conversation.is_confirmed = true;
   conversation.failures_min = conversation.failures_max = 0;
   if (conversation.topic != Topic::feed && call->turn >= conversation.failed_in)
     conversation.next.to = call->to;
-  if (const auto* granted = std::get_if<ReaderGroupResult>(reply)) {
+  if (const auto* appended = std::get_if<AppendResult>(reply)) {
+    for (const Refusal& refusal : appended->refusals) needed_ = std::max(needed_, refusal.id + 1);
+  } else if (const auto* granted = std::get_if<ReaderGroupResult>(reply)) {
     shares_ = granted->shares;
     lease_end_ = call->made_at + conduct_.patience;
     conversation.next.due = std::max(now_, call->made_at + conduct_.patience / 3);
@@ -135,6 +140,18 @@ void CallerWatch::check_expectation(const Call& call) {
                        (call.subject.count > 0 && call.subject.session == next.failed.session &&
                         call.subject.first == next.failed.first);
   complain_if(repeats && idle_until_ > next.due, "a client asks again too late");
+}
+
+// As the last turn has left it.
+void CallerWatch::check_progress(io::Instant alarm) {
+  const auto writes = [](const Call& call) { return call.conversation->topic == Topic::writes; };
+  if (!conduct_.submits->any_open() || viewed_ < needed_ || std::ranges::any_of(open_, writes)) {
+    write_due_ = io::kNever;
+    return;
+  }
+  write_due_ = std::min(write_due_, now_ + std::max(conduct_.writes->backoff_max, conduct_.retry_max));
+  complain_if(alarm > std::max({write_due_, put_off_until_, now_}),
+              "a client does nothing for an open submit");
 }
 
 void CallerWatch::check_lease(GroupId read, io::Instant until) {

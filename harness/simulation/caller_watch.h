@@ -7,6 +7,8 @@
 //   pause     after a failure it doubles from backoff_min to backoff_max, less a jitter of up to a half; it is as long as an overloaded
 //             node has asked for; the first hint may be followed without one
 //   target    a hint is followed, a silent node is left, a leader that answers is kept
+//   progress  while a submit is open and need not wait for its view, no longer than a pause goes by without a write under way. Its
+//             deadline would end one that is forgotten, and with a true outcome
 //   lease     a member reports once in a third of its patience, and has feeds only of shares that the last answer has left it, until
 //             its patience from that report is over. The leader's side of this is in coordinator_watch.h
 //
@@ -22,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "harness/simulation/workloads/operation_count.h"
 #include "io/ports/service.h"
 #include "io/ports/time.h"
 #include "node/client_message.h"
@@ -36,13 +39,16 @@ struct Pace {
   std::uint32_t calls_in_flight_max = 1;
 };
 
-// What one client is held to. Without a pace a conversation must only not ask for the same thing twice at once.
+// What one client is held to. Without a pace a conversation has one rule: nothing is in two calls at once.
 struct Conduct {
   std::size_t nodes = 1;
   std::optional<Pace> writes{};
   std::optional<Pace> feeds{};
   std::optional<Pace> reports{};
   io::Duration patience{};  // of one that reports
+  // Of one that submits to the only partition that it reads. The count outlives the watch.
+  const OperationCount* submits = nullptr;
+  io::Duration retry_max{};
 };
 
 // Of one life of one client.
@@ -109,6 +115,7 @@ class CallerWatch {
   static Subject subject_of(const ClientCall& body);
   void check_window(const Call& call);
   void check_expectation(const Call& call);
+  void check_progress(io::Instant alarm);
   void check_lease(GroupId read, io::Instant until);
   std::optional<Call> end(io::CallId id);
   void failed(const Call& call, const CallError* error);
@@ -119,6 +126,10 @@ class CallerWatch {
   std::vector<Call> open_;  // the oldest first
   std::vector<ReaderShare> shares_;
   io::Instant lease_end_ = kLongAgo;
+  TxnId viewed_;                          // all before are applied
+  TxnId needed_;                          // all before may have refused a submit
+  io::Instant put_off_until_ = kLongAgo;  // by a node
+  io::Instant write_due_ = io::kNever;
   std::uint64_t turn_ = 0;
   io::Instant now_ = kLongAgo;
   io::Instant idle_until_ = kLongAgo;  // of its own will

@@ -17,6 +17,14 @@ Pace pace_of(const Options& options) {
   return pace;
 }
 
+Conduct conduct_of(const client::SubmitterOptions& submitter, const client::ReaderOptions& reader,
+                   const OperationCount& submits) {
+  return {.writes = pace_of(submitter),
+          .feeds = pace_of(reader),
+          .submits = &submits,
+          .retry_max = submitter.retry_max};
+}
+
 // Rare branches bend the rules on purpose.
 void excuse(Conduct& conduct, const Rares& rare) {
   if (rare.armed(rare_place("client.drops_what_came"))) conduct.feeds.reset();
@@ -198,10 +206,10 @@ void Simulation::add_bank_clients() {
     bank_memories_.push_back(std::make_unique<BankMemory>());
     BankMemory& memory = *bank_memories_.back();
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    const Conduct conduct{.writes = pace_of(plan.submitter), .feeds = pace_of(plan.reader)};
-    add_client(plan.self, conduct, [this, plan, &memory](io::Ports& ports) {
-      return make_bank_client(ports, plan, memory, oracles(), world().decisions());
-    });
+    add_client(plan.self, conduct_of(plan.submitter, plan.reader, memory.operations),
+               [this, plan, &memory](io::Ports& ports) {
+                 return make_bank_client(ports, plan, memory, oracles(), world().decisions());
+               });
   }
 }
 
@@ -227,10 +235,10 @@ void Simulation::add_list_clients() {
     list_memories_.push_back(std::make_unique<ListMemory>());
     ListMemory& memory = *list_memories_.back();
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    const Conduct conduct{.writes = pace_of(plan.submitter), .feeds = pace_of(plan.reader)};
-    add_client(plan.self, conduct, [this, plan, &memory](io::Ports& ports) {
-      return make_list_client(ports, plan, memory, oracles(), world().decisions());
-    });
+    add_client(plan.self, conduct_of(plan.submitter, plan.reader, memory.operations),
+               [this, plan, &memory](io::Ports& ports) {
+                 return make_list_client(ports, plan, memory, oracles(), world().decisions());
+               });
   }
 }
 

@@ -93,6 +93,9 @@ struct ReaderGroupReport {
   # `revoked`: finish what you have begun, report it with `released`, and read it no more. When your patience has passed it
   # is taken from you.
   #
+  # An answer holds for your patience from when you made the call. While you are being put out, or a partition is being taken
+  # from you, none could: you get Overloaded, though your report may have counted.
+  #
   # Reporting again is harmless, whatever became of the call before.
 
   name @0 :Text;            # 1 to 128 of letters, digits and . _ - : /
@@ -485,7 +488,7 @@ struct HighWaterResult {
 enum ErrorCode {
   none @0;              # never sent
   notLeader @1;         # go to `hint`, if it is not 0
-  overloaded @2;        # nothing was done; try again after retryAfterNs
+  overloaded @2;        # nothing was done, except with a member's report; try again after retryAfterNs
   tooLarge @3;          # above `limit`, in the unit of what was limited
   outOfOrder @4;        # `limit` is the sequence to go on from
   expired @5;           # the session was dropped, or its window has passed this sequence: the outcome is
