@@ -30,7 +30,9 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/stopping.cc replay/time_travel.cc replay/trace_difference.cc replay/trial.cc
             replay/other_worlds.cc replay/culprit.cc simulation/traffic.cc simulation/workloads/backup_client.cc
             simulation/service_watch.cc simulation/state_contents.cc simulation/leadership_watch.cc
-            simulation/simulation_canaries.cc simulation/caller_watch.cc simulation/coordinator_watch.cc)
+            simulation/simulation_canaries.cc simulation/caller_watch.cc simulation/coordinator_watch.cc
+            simulation/workloads/callback_habits.cc simulation/workloads/submit_watch.cc
+            simulation/workloads/submitting_program.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
                       PRIVATE reel_backup_calls reel_refusal reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.

@@ -53,6 +53,11 @@ ReaderGroupOracle::Finding ReaderGroupOracle::handed(const MemberId& member, Gro
     return violation("group-order", "transaction ", id, " of group ", group, " was handed over in epoch ",
                      epoch, " where ", share->next, " comes next");
   }
+  const auto& [newest, owned] = *generation_of(group, epoch).shares.rbegin();
+  if (leases_hold_ && owned.member != member) {
+    return violation("group-lease", "transaction ", id, " of group ", group, " was handed over in epoch ",
+                     epoch, ", but another member has epoch ", newest);
+  }
   ++share->next;
   return std::nullopt;
 }

@@ -7,6 +7,7 @@
 //
 // Names of what can be violated (stable):
 //   group-epoch     one share was given to two members; or an epoch fell
+//   group-lease     a transaction was handed to one member when another had been given the partition after it
 //   group-order     a share's transactions were not handed over in order, without gaps, from where it begins
 //   group-skip      a share begins behind a transaction that nobody in the group is done with
 //   group-position  a share of a later epoch begins before a position that an earlier owner had been told is kept
@@ -27,6 +28,9 @@ namespace reel::model {
 class ReaderGroupOracle {
  public:
   using Finding = std::optional<Violation>;
+
+  // All clocks keep their pace, but for drift. Else a member cannot know that its time is over.
+  void demand_leases() { leases_hold_ = true; }
 
   // The member was given the partition. It may be given the same share again (it lost its answers, or gave it up).
   [[nodiscard]] Finding gained(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
@@ -76,6 +80,7 @@ class ReaderGroupOracle {
 
   std::map<GroupId, Partition> partitions_;
   bool removed_ = false;
+  bool leases_hold_ = false;
 };
 
 }  // namespace reel::model

@@ -35,6 +35,15 @@ TEST(ReaderGroupOracle, IsSilentAboutWhatIsRight) {
   EXPECT_EQ(oracle.done_with(kGroup), TxnId(8));
 }
 
+TEST(ReaderGroupOracle, NoticesTwoMembersAtOnePartition) {
+  // Positions stay right, so nothing else would show it.
+  ReaderGroupOracle oracle = with_ann(10, 8, 5);
+  oracle.demand_leases();
+  EXPECT_FALSE(oracle.handed(kAnn, kGroup, Epoch(1), TxnId(10)));
+  EXPECT_FALSE(oracle.gained(kBob, kGroup, Epoch(2), TxnId(5)));
+  EXPECT_EQ(oracle_of(oracle.handed(kAnn, kGroup, Epoch(1), TxnId(11))), "group-lease");
+}
+
 TEST(ReaderGroupOracle, LetsARemovedGroupBeginAnew) {
   // Work for the removed group could be taken for that of the new one.
   ReaderGroupOracle oracle = with_ann(10, 8, 5);

@@ -19,21 +19,29 @@ bool asks_for_a_repeat(ErrorCode code) {
          code == ErrorCode::out_of_order;
 }
 
+bool is_oversized(const ClientCall& body, const Pace& pace) {
+  const auto* append = std::get_if<AppendCall>(&body);
+  return append != nullptr && append->count > 1 &&
+         (append->count > pace.call_transactions_max || append->block.size() > pace.call_bytes_max);
+}
+
 }  // namespace
 
 void CallerWatch::on_turn(io::Instant now, io::Instant alarm) {
-  if (alarm > now_) idle_until_ = std::min(now, alarm);
+  const bool has_slept = alarm > now_;
+  if (has_slept) idle_until_ = std::min(now, alarm);
   if (conduct_.submits != nullptr && conduct_.writes) check_progress(alarm);
   now_ = now;
   ++turn_;
   for (const Call& call : open_) {
-    complain_if(alarm > call.expires_max, "a client waits for an answer beyond its timeout");
+    complain_if(has_slept && alarm > call.expires_max, "a client waits for an answer beyond its timeout");
     if (conduct_.reports && call.conversation->topic == Topic::feed)
       check_lease(call.conversation->group, alarm);
   }
 }
 
-void CallerWatch::on_call(io::CallId id, NodeId to, const ClientCall& body) {
+void CallerWatch::on_call(io::Instant now, io::CallId id, NodeId to, const ClientCall& body) {
+  now_ = now;
   Conversation* conversation = conversation_of(body);
   if (conversation == nullptr) return;
   Call call{id, to, conversation, subject_of(body), turn_, now_};
@@ -43,11 +51,17 @@ void CallerWatch::on_call(io::CallId id, NodeId to, const ClientCall& body) {
     conversation->next = {};
     conversation->failures_min = 0;
   }
+  if (const auto* report = std::get_if<ReaderGroupCall>(&body)) {
+    for (const ReaderProgress& progress : report->progress) {
+      if (progress.released) released_[progress.group] = progress.epoch;
+    }
+  }
   const auto* feed = std::get_if<FeedCall>(&body);
   if (feed != nullptr) viewed_ = feed->from;
   check_window(call);
   if (const auto& pace = conversation->pace) {
     check_expectation(call);
+    complain_if(is_oversized(body, *pace), "a client makes a call that is larger than it may be");
     const io::Instant answer_due = feed == nullptr ? now_ : now_ + feed->wait;
     call.expires_min = answer_due + pace->call_timeout;
     call.expires_max = answer_due + doubled(pace->call_timeout, conversation->given_up / conduct_.nodes);
@@ -76,7 +90,8 @@ void CallerWatch::on_reply(io::CallId id, const ClientReply* reply) {
   }
 }
 
-void CallerWatch::on_cancel(io::CallId id) {
+void CallerWatch::on_cancel(io::Instant now, io::CallId id) {
+  now_ = now;
   const std::optional<Call> call = end(id);
   if (!call) return;
   Conversation& conversation = *call->conversation;
@@ -107,6 +122,7 @@ CallerWatch::Conversation* CallerWatch::conversation_of(const ClientCall& body) 
 CallerWatch::Subject CallerWatch::subject_of(const ClientCall& body) {
   if (const auto* append = std::get_if<AppendCall>(&body))
     return {append->session, append->first, append->count};
+  if (const auto* resolve = std::get_if<ResolveCall>(&body)) return {resolve->session, resolve->sequence};
   const auto* report = std::get_if<ReaderGroupCall>(&body);
   if (report == nullptr) return {};
   return {.member = report->member, .leaves = report->verb == ReaderGroupCall::Verb::leave};
@@ -119,9 +135,9 @@ void CallerWatch::check_window(const Call& call) {
   for (const Call& other : open_) {
     if (other.conversation != &conversation) continue;
     const Subject& its = other.subject;
-    const bool overlaps =
-        its.session == own.session && its.first < own.first + own.count && own.first < its.first + its.count;
-    complain_if(overlaps || conversation.topic != Topic::writes,
+    const bool overlaps = its.count > 0 && own.count > 0 && its.session == own.session &&
+                          its.first < own.first + own.count && own.first < its.first + its.count;
+    complain_if(overlaps || (conversation.pace && its == own) || conversation.topic != Topic::writes,
                 "a client asks for the same thing in two calls");
     if (!conversation.pace) continue;
     complain_if(!conversation.is_confirmed, "a client makes a second call to a node that has not taken one");
@@ -158,6 +174,8 @@ void CallerWatch::check_lease(GroupId read, io::Instant until) {
   const auto share = std::ranges::find(shares_, read, &ReaderShare::group);
   complain_if(share == shares_.end() || share->revoked || until > lease_end_,
               "a member reads a partition that may be another's");
+  complain_if(share != shares_.end() && share->epoch == released_[read],
+              "a member reads a share that it has released");
 }
 
 // Nothing, if no more is to be judged of that call.

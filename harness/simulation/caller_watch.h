@@ -2,7 +2,7 @@
 // gets all its answers in the end. A *conversation* is a client's writes to one partition, its feed of one, or its reports as a member.
 //
 //   window    a request is in one call at a time, a partition has one feed; writes keep to their window, which is one call from a
-//             failure to the next success
+//             failure to the next success, and to the size of a call
 //   timeout   a silent call is given up when its time is over, and not before; that time doubles at most once in a round of all nodes
 //   pause     after a failure it doubles from backoff_min to backoff_max, less a jitter of up to a half; it is as long as an overloaded
 //             node has asked for; the first hint may be followed without one
@@ -10,7 +10,7 @@
 //   progress  while a submit is open and need not wait for its view, no longer than a pause goes by without a write under way. Its
 //             deadline would end one that is forgotten, and with a true outcome
 //   lease     a member reports once in a third of its patience, and has feeds only of shares that the last answer has left it, until
-//             its patience from that report is over. The leader's side of this is in coordinator_watch.h
+//             its patience from that report is over; never of one that it has released. The leader's side is in coordinator_watch.h
 //
 // A client is judged by its own clock. Time in which it had asked to be woken, and was not, does not count against it.
 //
@@ -37,6 +37,8 @@ struct Pace {
   io::Duration backoff_min{};
   io::Duration backoff_max{};
   std::uint32_t calls_in_flight_max = 1;
+  std::uint32_t call_transactions_max = 0;
+  std::uint32_t call_bytes_max = 0;
 };
 
 // What one client is held to. Without a pace a conversation has one rule: nothing is in two calls at once.
@@ -58,10 +60,12 @@ class CallerWatch {
 
   // Before the client hears of anything. `alarm`: when it has asked to be woken.
   void on_turn(io::Instant now, io::Instant alarm);
-  void on_call(io::CallId id, NodeId to, const ClientCall& body);
+  // Time may have passed since the turn began.
+  void on_call(io::Instant now, io::CallId id, NodeId to, const ClientCall& body);
   // nullptr: the call failed.
   void on_reply(io::CallId id, const ClientReply* reply);
-  void on_cancel(io::CallId id);
+  void on_cancel(io::Instant now, io::CallId id);
+  void on_turn_end(io::Instant now) { now_ = now; }
 
   // The first thing that was wrong; nullptr: nothing.
   const char* complaint() const { return complaint_; }
@@ -125,6 +129,7 @@ class CallerWatch {
   std::map<std::pair<Topic, GroupId>, Conversation> conversations_;
   std::vector<Call> open_;  // the oldest first
   std::vector<ReaderShare> shares_;
+  std::map<GroupId, Epoch> released_;
   io::Instant lease_end_ = kLongAgo;
   TxnId viewed_;                          // all before are applied
   TxnId needed_;                          // all before may have refused a submit

@@ -16,6 +16,12 @@ bool is_balanced(const cluster::ReaderGroup& group) {
          });
 }
 
+bool may_change_heirs(const cluster::Command& command) {
+  return std::holds_alternative<cluster::Report>(command) ||
+         std::holds_alternative<cluster::ExpireMember>(command) ||
+         std::holds_alternative<cluster::CreatePartitions>(command);
+}
+
 template <class Key>
 void extend_lease(std::map<Key, io::Instant>& leases, const Key& key, io::Instant end) {
   io::Instant& known = leases.try_emplace(key, end).first->second;
@@ -35,7 +41,7 @@ std::optional<model::Violation> CoordinatorWatch::on_step(const node::Node& node
                                                           const node::Effects& effects) {
   if (node.halted()) return std::nullopt;
   std::optional<Tenure>& tenure = tenures_[node.stamp().node.value - 1];
-  const node::Group* group = node.group(GroupId(1));
+  const node::Group* group = node.group(kClusterGroup);
   if (group == nullptr || !group->coordinator()->leads()) {
     tenure.reset();
   } else if (!tenure || tenure->term() != group->core().term()) {
@@ -68,6 +74,7 @@ const char* CoordinatorWatch::Tenure::on_step(const node::Group& group, io::Inst
     }
   }
   if (state.groups().empty()) return nullptr;
+  bool has_changed = false;
   for (const node::Note& note : effects.notes) {
     const auto* entry = std::get_if<node::NoteApplied>(&note);
     if (entry == nullptr || entry->identity.kind != EntryKind::cluster) continue;
@@ -75,10 +82,11 @@ const char* CoordinatorWatch::Tenure::on_step(const node::Group& group, io::Inst
     for (const cluster::Command& command : commands.value()) {
       if (const char* wrong = applied(command, now)) return wrong;
     }
-    for (const auto& [name, readers] : state.groups()) {
-      if (!is_balanced(readers)) return "the partitions of a reader group are not shared evenly";
-    }
+    has_changed = true;
   }
+  if (has_changed &&
+      !std::ranges::all_of(state.groups(), [](const auto& named) { return is_balanced(named.second); }))
+    return "the partitions of a reader group are not shared evenly";
   for (const node::Reply& reply : effects.replies) {
     const auto arrival = arrivals_.extract(reply.call);
     const auto* result = std::get_if<ReaderGroupResult>(&reply.body);
@@ -114,7 +122,7 @@ const char* CoordinatorWatch::Tenure::applied(const cluster::Command& command, i
     if (report->call.verb == ReaderGroupCall::Verb::report) return nullptr;
     silent_since_.erase({report->call.name, report->call.member});
   }
-  awaited_since_.clear();  // a share may have had another heir meanwhile
+  if (may_change_heirs(command)) awaited_since_.clear();
   return nullptr;
 }
 

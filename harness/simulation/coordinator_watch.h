@@ -8,7 +8,7 @@
 //
 // Each leader is judged by its own clock, so this holds under every fault. Eviction is asked only of one that has applied all it proposed.
 //
-// Cost: O(1) for a step of a follower, or without reader groups; O(members + shares) for an entry, and every kStepsPerAudit steps.
+// Cost: O(1) for a step of a follower, or without reader groups; O(members + shares) for a step that applies commands, and every kStepsPerAudit steps.
 #pragma once
 
 #include <cstdint>

@@ -53,6 +53,7 @@ class Oracles final : public node::StepObserver {
   void forgot(NodeId node) { consensus_.forgot(node); }
   // A node is of a release that does not tell its peers the time.
   void excuse_times() { times_.excuse_times(); }
+  void demand_leases() { reader_group_.demand_leases(); }
   // Nothing of this session may ever commit: its calls are none.
   void forbid(SessionId session) { forbidden_ = session; }
 

@@ -93,6 +93,7 @@ enum class Place : std::uint32_t {
   call_limits,
   streams,
   rests,
+  view_machines,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -406,11 +407,13 @@ void draw_views(Draw& draw, const SimulationOptions& options, Shape& shape) {
   shape.view_partitions = static_cast<std::uint32_t>(draw.range(Place::view_partitions, 1, 3));
   shape.view_outstanding = static_cast<std::uint32_t>(draw.log_range(Place::view_outstanding, 1, 15));
   shape.view_durable = draw.permille(Place::view_durable, 500);
+  shape.machines = draw.permille(Place::view_machines, 300);
 }
 
 // States that are often saved, so that whoever was away for a while needs one.
 void draw_machines(Draw& draw, const SimulationOptions& options, Shape& shape) {
   if (options.workload != Workload::machines) return;
+  shape.machines = true;
   shape.query_clients = static_cast<std::uint32_t>(draw.range(Place::query_clients, 1, 4));
   shape.query_operations =
       static_cast<std::uint32_t>(draw.range(Place::query_operations, 30, 150)) * options.scale;

@@ -143,7 +143,8 @@ struct Shape {
   std::uint32_t view_partitions = 1;   // that each of them mounts
   std::uint32_t view_outstanding = 4;  // submissions of each at once
   bool view_durable = false;           // their views survive their crashes
-  std::uint32_t query_clients = 0;     // that ask partitions' state machines; 0: there are no machines
+  bool machines = false;               // each partition has a state machine
+  std::uint32_t query_clients = 0;     // that ask them
   std::uint32_t query_operations = 0;  // of each
   std::uint32_t backup_generations = 0;      // of logs that are restored from the one before; 0: no backups
   std::uint32_t backup_runs = 0;             // before each restore

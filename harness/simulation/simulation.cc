@@ -55,6 +55,12 @@ bool belongs_elsewhere(const sim::Disk& disk) {
   return disk.ever(sim::FaultKind::disk_swapped) || disk.ever(sim::FaultKind::node_upgrade);
 }
 
+// A monotonic clock stands still, or runs wild.
+bool voids_leases(const sim::FaultProgram& program) {
+  return program.kind == sim::FaultKind::clock_freeze || program.kind == sim::FaultKind::clock_wild ||
+         program.kind == sim::FaultKind::client_zombie;
+}
+
 }  // namespace
 
 Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Override> overrides,
@@ -76,7 +82,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   cluster_ = std::make_unique<SimulatedCluster>(
       shape_.world, voters_,
       OracleOptions{total_, shape_.node.group.log.lock_keys_max, shape_.bank_clients > 0,
-                    shape_.list_clients > 0, shape_.query_clients > 0, shape_.backup_generations > 0},
+                    shape_.list_clients > 0, shape_.machines, shape_.backup_generations > 0},
       [this](std::string_view mark) { reached(mark); });
   world().decisions().override_with(overrides);
   world().decisions().set_listener(listener);
@@ -104,6 +110,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   ledger_.describe_memories([this](NodeId node) { return nobody_needs_the_memory_of(node); });
   faults_ = std::make_unique<sim::Faults>(world(), ledger_, draw_plan());
   faults_->set_mischief(mischief_.get());
+  if (std::ranges::none_of(faults_->plan().programs, voids_leases)) oracles().demand_leases();
 }
 
 Simulation::~Simulation() {
@@ -135,7 +142,7 @@ RpcMachineOptions Simulation::rpc_machine(NodeId id) {
 
 void Simulation::add_nodes() {
   const auto groups = initial_groups(voters_, partitions_);
-  if (shape_.query_clients > 0) {
+  if (shape_.machines) {
     shape_.node.group.machine = [this](std::uint32_t partition) {
       return std::make_unique<SimulatedMachine>(
           [this, group = GroupId(partition + 1)](const SimulatedMachine& machine) {

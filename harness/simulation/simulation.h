@@ -159,6 +159,11 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void add_view_clients();
   void add_query_clients();
   void add_backup_client();
+  // Of the next client.
+  SubmittingPlan submitting_plan(GroupId group, std::uint32_t operations, std::uint32_t outstanding);
+  CallbackHabits* draw_habits(NodeId client);
+  // Until then a client with habits stood still, by its own clock.
+  io::Instant woke_at(NodeId client);
   // All nodes, beginning with one that is drawn for this client.
   std::vector<NodeId> nodes_from_anywhere(NodeId client);
   // `conduct`: of one that uses the client library.
@@ -237,6 +242,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   Between between_;
   segments::CompressionContext compression_{256u << 10};  // of all nodes
   Traffic traffic_;                                       // outlives the hosts
+  std::map<NodeId, CallbackHabits> habits_;               // likewise
   std::unique_ptr<SimulatedCluster> cluster_;
   Shape shape_;
   std::uint64_t journal_bytes_kept_ = 0;  // at most, by all options that a node has had
@@ -272,7 +278,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<LogClientMemory>> log_memories_;
   std::vector<std::unique_ptr<LockClientMemory>> lock_memories_;
   std::vector<std::unique_ptr<StreamMemory>> stream_memories_;
-  std::vector<std::unique_ptr<BankMemory>> bank_memories_;
+  std::vector<std::unique_ptr<SubmittingMemory>> bank_memories_;
   std::vector<std::unique_ptr<ListMemory>> list_memories_;
   std::vector<NodeId> members_;  // of the reader group
   std::vector<std::unique_ptr<MemberMemory>> member_memories_;

@@ -12,17 +12,19 @@ namespace {
 template <class Options>
 Pace pace_of(const Options& options) {
   Pace pace{options.call_timeout, options.backoff_min, options.backoff_max};
-  if constexpr (requires { options.calls_in_flight_max; })
+  if constexpr (requires { options.calls_in_flight_max; }) {
     pace.calls_in_flight_max = options.calls_in_flight_max;
+    pace.call_transactions_max = options.call_transactions_max;
+    pace.call_bytes_max = options.call_bytes_max;
+  }
   return pace;
 }
 
-Conduct conduct_of(const client::SubmitterOptions& submitter, const client::ReaderOptions& reader,
-                   const OperationCount& submits) {
-  return {.writes = pace_of(submitter),
-          .feeds = pace_of(reader),
-          .submits = &submits,
-          .retry_max = submitter.retry_max};
+Conduct conduct_of(const SubmittingPlan& plan, const SubmittingMemory& memory) {
+  return {.writes = pace_of(plan.submitter),
+          .feeds = pace_of(plan.reader),
+          .submits = &memory.operations,
+          .retry_max = plan.submitter.retry_max};
 }
 
 // Rare branches bend the rules on purpose.
@@ -185,60 +187,48 @@ void Simulation::add_stream_clients() {
   }
 }
 
+SubmittingPlan Simulation::submitting_plan(GroupId group, std::uint32_t operations,
+                                           std::uint32_t outstanding) {
+  SubmittingPlan plan;
+  plan.self = NodeId(kFirstClient + clients_.size());
+  plan.nodes = nodes_from_anywhere(plan.self);
+  plan.group = group;
+  plan.canary = &canaries_[plan.self];
+  plan.habits = draw_habits(plan.self);
+  plan.operations = static_cast<std::uint32_t>(capped(operations));
+  plan.outstanding = outstanding;
+  plan.impatient = options_.setting != Setting::calm;
+  for (const CallLimits& limits : shape_.call_limits)
+    plan.bytes_taken = std::min(plan.bytes_taken, limits.transaction_bytes_max);
+  plan.think_mean = shape_.storm / (3 * std::int64_t{operations});
+  plan.seed = world().decisions().bits(key(Drawn::client_seed, plan.self));
+  plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
+  plan.woke_at = [this, self = plan.self] { return woke_at(self); };
+  plan.reader = shape_.client.reader;
+  plan.submitter = shape_.client.submitter;
+  plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
+  return plan;
+}
+
 void Simulation::add_bank_clients() {
   for (std::uint32_t i = 0; i < shape_.bank_clients; ++i) {
-    BankPlan plan;
-    plan.call_codec = &wire::kClientCallCodec;
-    plan.self = NodeId(kFirstClient + clients_.size());
-    plan.nodes = nodes_from_anywhere(plan.self);
-    plan.canary = &canaries_[plan.self];
-    plan.operations = static_cast<std::uint32_t>(capped(shape_.bank_operations));
-    plan.accounts = shape_.bank_accounts;
-    plan.outstanding = shape_.bank_outstanding;
-    plan.impatient = options_.setting != Setting::calm;
-    plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.bank_operations));
-    plan.seed = world().decisions().bits(key(Drawn::client_seed, plan.self));
-    plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
-    plan.woke_at = [this, self = plan.self] { return world().woke_at(self); };
-    plan.reader = shape_.client.reader;
-    plan.submitter = shape_.client.submitter;
-    plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
-    bank_memories_.push_back(std::make_unique<BankMemory>());
-    BankMemory& memory = *bank_memories_.back();
+    const SubmittingPlan plan = submitting_plan(kBankGroup, shape_.bank_operations, shape_.bank_outstanding);
+    SubmittingMemory& memory = *bank_memories_.emplace_back(std::make_unique<SubmittingMemory>());
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    add_client(plan.self, conduct_of(plan.submitter, plan.reader, memory.operations),
-               [this, plan, &memory](io::Ports& ports) {
-                 return make_bank_client(ports, plan, memory, oracles(), world().decisions());
-               });
+    add_client(plan.self, conduct_of(plan, memory), [this, plan, &memory](io::Ports& ports) {
+      return make_bank_client(ports, plan, shape_.bank_accounts, memory, oracles(), world().decisions());
+    });
   }
 }
 
 void Simulation::add_list_clients() {
   for (std::uint32_t i = 0; i < shape_.list_clients; ++i) {
-    ListPlan plan;
-    plan.call_codec = &wire::kClientCallCodec;
-    plan.self = NodeId(kFirstClient + clients_.size());
-    plan.nodes = nodes_from_anywhere(plan.self);
-    plan.canary = &canaries_[plan.self];
-    plan.operations = static_cast<std::uint32_t>(capped(shape_.list_operations));
-    plan.keys = shape_.list_keys;
-    for (const CallLimits& limits : shape_.call_limits)
-      plan.bytes_taken = std::min(plan.bytes_taken, limits.transaction_bytes_max);
-    plan.outstanding = shape_.list_outstanding;
-    plan.impatient = options_.setting != Setting::calm;
-    plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.list_operations));
-    plan.seed = world().decisions().bits(key(Drawn::client_seed, plan.self));
-    plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
-    plan.reader = shape_.client.reader;
-    plan.submitter = shape_.client.submitter;
-    plan.reader.rare = plan.submitter.rare = rare_.of({plan.self.value});
-    list_memories_.push_back(std::make_unique<ListMemory>());
-    ListMemory& memory = *list_memories_.back();
+    const SubmittingPlan plan = submitting_plan(kListGroup, shape_.list_operations, shape_.list_outstanding);
+    ListMemory& memory = *list_memories_.emplace_back(std::make_unique<ListMemory>());
     if (!takes_part(plan.self)) memory.operations.ended = plan.operations;
-    add_client(plan.self, conduct_of(plan.submitter, plan.reader, memory.operations),
-               [this, plan, &memory](io::Ports& ports) {
-                 return make_list_client(ports, plan, memory, oracles(), world().decisions());
-               });
+    add_client(plan.self, conduct_of(plan, memory), [this, plan, &memory](io::Ports& ports) {
+      return make_list_client(ports, plan, shape_.list_keys, memory, oracles(), world().decisions());
+    });
   }
 }
 
@@ -249,6 +239,7 @@ void Simulation::add_group_clients() {
     plan.call_codec = &wire::kClientCallCodec;
     plan.self = NodeId(kFirstClient + clients_.size());
     plan.nodes = nodes_from_anywhere(plan.self);
+    plan.habits = draw_habits(plan.self);
     plan.patience = shape_.group_patience;
     plan.report_delay = shape_.report_delay;
     plan.client = shape_.client;
@@ -314,7 +305,9 @@ void Simulation::add_view_clients() {
     plan.call_codec = &wire::kClientCallCodec;
     plan.self = NodeId(kFirstClient + clients_.size());
     plan.nodes = nodes_from_anywhere(plan.self);
+    plan.habits = draw_habits(plan.self);
     plan.partitions = shape_.view_partitions;
+    plan.queries = shape_.machines;
     plan.canary = &canaries_[plan.self];
     plan.operations = static_cast<std::uint32_t>(capped(shape_.view_operations));
     plan.outstanding = shape_.view_outstanding;
@@ -323,7 +316,7 @@ void Simulation::add_view_clients() {
     plan.client.rare = rare_.of({plan.self.value});
     plan.is_gentle = is_gentle();
     plan.troubled = options_.setting != Setting::calm;
-    plan.woke_at = [this, self = plan.self] { return world().woke_at(self); };
+    plan.woke_at = [this, self = plan.self] { return woke_at(self); };
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.view_operations));
     view_memories_.push_back(std::make_unique<ViewMemory>());
     ViewMemory& memory = *view_memories_.back();
@@ -372,6 +365,15 @@ void Simulation::add_backup_client() {
       io::Rights::admin);
 }
 
+CallbackHabits* Simulation::draw_habits(NodeId client) {
+  const auto is_allowed = [this] { return options_.setting != Setting::calm && !faults_->healed(); };
+  return &habits_.try_emplace(client, world().decisions(), client, is_allowed).first->second;
+}
+
+io::Instant Simulation::woke_at(NodeId client) {
+  return std::max(world().woke_at(client), habits_.at(client).busy_until());
+}
+
 std::vector<NodeId> Simulation::nodes_from_anywhere(NodeId client) {
   std::vector<NodeId> nodes = voters_;
   const std::uint64_t first = world().decisions().below(key(Drawn::client_nodes, client), nodes.size());
@@ -392,6 +394,11 @@ void Simulation::add_client(NodeId id, std::optional<Conduct> conduct, sim::Host
   machine.factory = [this, id, conduct, program = std::move(factory)](io::Ports& ports) {
     return traffic_.tap(world(), id, ports, program, conduct);
   };
+  if (habits_.contains(id)) {
+    machine.factory = [this, id, inner = std::move(machine.factory)](io::Ports& ports) {
+      return habits_.at(id).run(ports, inner);
+    };
+  }
   if (shape_.rpc) {
     machine.factory = [this, id, rights = machine.rights,
                        inner = std::move(machine.factory)](io::Ports& ports) -> std::unique_ptr<io::Host> {

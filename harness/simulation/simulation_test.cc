@@ -290,10 +290,10 @@ TEST(Simulation, ViewsMeetWhatTheyArePromisedToSurvive) {
     }
     for (const auto& [mark, times] : report.marks) reached.insert(mark);
   }
-  for (const char* mark :
-       {"client.closed", "client.flushed", "client.flush_late", "client.garbled", "client.high_water",
-        "client.lookup_absent", "client.lookup_found", "client.own_applied", "client.own_skipped",
-        "client.poison", "client.resolved", "client.unmounted", "client.view_stopped"}) {
+  for (const char* mark : {"client.closed", "client.flushed", "client.flush_late", "client.garbled",
+                           "client.high_water", "client.lookup_absent", "client.lookup_found",
+                           "client.own_applied", "client.own_skipped", "client.queried", "client.reentered",
+                           "client.poison", "client.resolved", "client.unmounted", "client.view_stopped"}) {
     EXPECT_TRUE(reached.contains(mark)) << mark;
   }
 }

@@ -55,12 +55,12 @@ class Traffic::TappedClient final : public io::Host, private io::Remote, private
   }
   void call(NodeId to, io::CallId id, io::Parcel body) override {
     open_.push_back({id, to, body});
-    if (watch_) watch_->on_call(id, to, body.get<ClientCall>());
+    if (watch_) watch_->on_call(now().monotonic, id, to, body.get<ClientCall>());
     outer_.remote.call(to, id, std::move(body));
   }
   void cancel(io::CallId id) override {
     std::erase_if(open_, [id](const Call& each) { return each.id == id; });
-    if (watch_) watch_->on_cancel(id);
+    if (watch_) watch_->on_cancel(now().monotonic, id);
     outer_.remote.cancel(id);
   }
 
@@ -68,6 +68,7 @@ class Traffic::TappedClient final : public io::Host, private io::Remote, private
   void turn(const Tell& tell) {
     if (watch_) watch_->on_turn(now().monotonic, alarm_);
     tell();
+    if (watch_) watch_->on_turn_end(now().monotonic);
     if (!watch_ || watch_->complaint() == nullptr || traffic_.misconduct_) return;
     traffic_.misconduct_ = model::violation("conduct", watch_->complaint(), "; it was client ", self_,
                                             ", in event ", world_.events());

@@ -91,10 +91,12 @@ struct ReaderGroupReport {
   # partition cannot move its position any more. What was done and not reported is done again by the next owner; with a
   # database, keep the position there, and take the group's only as a hint. A partition that another member waits for is
   # `revoked`: finish what you have begun, report it with `released`, and read it no more. When your patience has passed it
-  # is taken from you.
+  # is taken from you. If that member goes away meanwhile, the partition is `revoked` no more: read on, unless you have released
+  # it. A late copy of that report could still hand it over; so leave, and join as another member.
   #
-  # An answer holds for your patience from when you made the call. While you are being put out, or a partition is being taken
-  # from you, none could: you get Overloaded, though your report may have counted.
+  # An answer holds for your patience from when you made the call, by the leader's clock: allow for drift. It does not
+  # hold for partitions that it calls `revoked`, nor if the group is removed. While you are being put out, or a partition is
+  # being taken from you, none could hold: you get Overloaded, though your report may have counted.
   #
   # Reporting again is harmless, whatever became of the call before.
 

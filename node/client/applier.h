@@ -63,12 +63,16 @@ class TurnEnd {
  public:
   TurnEnd(const io::Clock& clock, io::Instant at) : clock_(clock), at_(at) {}
   bool is_over() const { return has_come_; }  // as far as was asked
+  io::Now look() {
+    const io::Now now = clock_.now();
+    has_come_ = now.monotonic >= at_;
+    return now;
+  }
   // Looks at the clock only now and then when transactions are many, and so took little time.
   bool has_come() {
     constexpr std::uint32_t kSeldom = 16;
     ++asked_;
-    if (has_come_ || (asked_ > kSeldom && asked_ % kSeldom != 0)) return has_come_;
-    has_come_ = clock_.now().monotonic >= at_;
+    if (!has_come_ && (asked_ <= kSeldom || asked_ % kSeldom == 0)) look();
     return has_come_;
   }
 

@@ -345,7 +345,7 @@ void Client::settle_members(const io::Now& now) {
     const bool one =
         REEL_BUGGIFY(options_.rare, "client.applies_one", static_cast<std::uint64_t>(now.monotonic.ns));
     member.membership.lapse(now, calls_);
-    member.membership.settle(now, one ? 1 : options_.apply_max, *turn_end_);
+    member.membership.settle(one ? 1 : options_.apply_max, *turn_end_);
     const bool gone = member.leaving && (member.membership.has_left() || member.gone_by <= now.monotonic);
     if (!gone) continue;
     for (const auto& [call, owner] : owners_) {
@@ -593,9 +593,18 @@ void Client::pump() {
   if (turning_) return;    // its end pumps
   REEL_ASSERT(!pumping_);  // or `execute` has called something
   pumping_ = true;
+  // Executions first: they take time, and no call leaves before they are over.
+  const io::Now began = ports_.clock.now();
+  for (const GroupId group : touched_) {
+    if (Partition* partition = find(group)) partition->submitter.pump(began, calls_);
+    own_new_calls({group, 0, 0});
+  }
   const io::Now now = ports_.clock.now();
   for (const GroupId group : std::exchange(touched_, {})) {
-    if (Partition* partition = find(group)) pump_partition(*partition, now);
+    Partition* partition = find(group);
+    if (partition == nullptr) continue;
+    partition->submitter.delay_new_calls(now.monotonic - began.monotonic);
+    pump_partition(*partition, now);
   }
   for (auto& [number, asked] : questions_) {
     asked.question.pump(now, calls_);
@@ -611,7 +620,6 @@ void Client::pump() {
 }
 
 void Client::pump_partition(Partition& partition, const io::Now& now) {
-  partition.submitter.pump(now, calls_);
   const bool reads = !partition.unmounting && partition.applier.bytes() < options_.prefetch_bytes;
   if (reads) partition.reader.pump(now, calls_);
   own_new_calls({partition.group, 0, 0});

@@ -574,16 +574,17 @@ TEST(ClientMember, GivesBackWhatItHasNotApplied) {
 // When whoever waited is gone, what was given back must be read again, or it is skipped by everybody.
 TEST(ClientMember, ReadsOnFromWhatItGaveBack) {
   Bench bench;
-  bench.join();
+  bench.join(true);
   bench.assign({{kFirst, kEpoch, TxnId(0)}});
-  bench.feed(TxnId(0), "poison");
+  bench.feed(TxnId(0), "not done, so the share is not released");
+  bench.feed(TxnId(1), "poison");
   bench.pass(io::milliseconds(500));
   bench.next_report({{kFirst, kEpoch, TxnId(0), true}});
   bench.poisonous = false;
-  bench.assign({{kFirst, kEpoch, TxnId(0), false}});
+  bench.next_report({{kFirst, kEpoch, TxnId(0), false}});
   const auto feed = bench.take<FeedCall>();
   ASSERT_TRUE(feed.has_value());
-  EXPECT_EQ(std::get<FeedCall>(feed->body).from, TxnId(0));
+  EXPECT_EQ(std::get<FeedCall>(feed->body).from, TxnId(1));
 }
 
 // A stopped share must go on when the application says so, and its skip must count as done.
@@ -686,6 +687,41 @@ TEST(ClientMember, AppliesNothingAfterALongPause) {
   late.entries = {entry_of(TxnId(0), {9, 9}, Sequence(1), "late")};
   bench.reply(call, late);
   EXPECT_EQ(bench.events, (Events{"gained 1", "lost 1"}));
+}
+
+// The lease could be looked at only when the turn begins.
+TEST(ClientMember, AppliesNothingBehindAViewThatOutlastsItsLease) {
+  Bench bench;
+  bench.slowness = io::milliseconds(10);
+  bench.join();
+  bench.assign({{kFirst, kEpoch, TxnId(0)}});
+  bench.mount(kSecond);
+  FeedResult two;
+  two.high_water = TxnId(2);
+  two.entries = {entry_of(TxnId(0), {9, 9}, Sequence(1), "x"), entry_of(TxnId(1), {9, 9}, Sequence(2), "y")};
+  bench.reply(bench.take<FeedCall>(), two);
+  bench.slowness = io::seconds(4);
+  bench.feed(TxnId(0), "slow", kSecond);
+  bench.settle();
+  EXPECT_EQ(bench.events, (Events{"gained 1", "apply 1/0", "apply 2/0", "lost 1"}));
+}
+
+// A sound leader would be left for a silence that is the application's own.
+TEST(Client, ACallsTimeBeginsWhenItLeaves) {
+  Bench bench;
+  bench.mount();
+  Submission slow = bench.submission();
+  slow.execute = [&](const View&) {
+    bench.clock.time = bench.clock.time + io::seconds(3);
+    return Prepared{};
+  };
+  ASSERT_TRUE(bench.client.submit(std::move(slow)).has_value());
+  bench.client.pump();
+  bench.open();
+  bench.pass(io::milliseconds(1999));
+  EXPECT_EQ(bench.client.repeats(kFirst).timed_out, 0u);
+  bench.pass(io::milliseconds(1));
+  EXPECT_EQ(bench.client.repeats(kFirst).timed_out, 1u);
 }
 
 // Slow work would take longer than a member may be silent, or than an append waits for its answer: then it is done for nothing.

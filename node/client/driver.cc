@@ -68,9 +68,13 @@ void Driver::settle() {
 }
 
 void Driver::flush() {
-  const io::Now now = ports_.clock.now();
+  io::Now now = ports_.clock.now();
+  if (submitter_) {
+    submitter_->pump(now, calls_);
+    const io::Now began = std::exchange(now, ports_.clock.now());
+    submitter_->delay_new_calls(now.monotonic - began.monotonic);
+  }
   if (appender_) appender_->pump(now, calls_);
-  if (submitter_) submitter_->pump(now, calls_);
   for (auto& reader : readers_) reader->pump(now, calls_);
   std::vector<OutgoingCall> calls = std::exchange(calls_.calls(), std::move(spare_calls_));
   std::vector<io::CallId> cancels;

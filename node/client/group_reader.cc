@@ -5,6 +5,12 @@
 #include "io/ports/assert.h"
 
 namespace reel::client {
+namespace {
+
+// Each of two clocks may be slewed by 500 ppm (adjtimex(2)); this is about twice their sum.
+constexpr std::int64_t kPatiencePerMargin = 512;
+
+}  // namespace
 
 GroupReader::GroupReader(const GroupReaderOptions& options)
     : options_(options), timeout_(std::min(options.call_timeout, options.patience), options.nodes.size()) {
@@ -16,12 +22,13 @@ GroupReader::GroupReader(const GroupReaderOptions& options)
 
 io::Instant GroupReader::report_due() const {
   if (state_ == State::left) return io::kNever;
+  const auto is_releasable = [](const auto& entry) { return entry.second.releasable(); };
+  // Work that never ends is cut short by the lapse.
+  if (state_ == State::retiring) return std::ranges::all_of(shares_, is_releasable) ? resume_at_ : io::kNever;
   io::Instant due = next_report_;
   if (state_ == State::leaving) due = io::Instant{INT64_MIN};
   if (progress_since_ != io::kNever) due = std::min(due, progress_since_ + options_.report_delay);
-  const bool waited_for = std::any_of(shares_.begin(), shares_.end(),
-                                      [](const auto& entry) { return entry.second.releasable(); });
-  if (waited_for) due = io::Instant{INT64_MIN};
+  if (std::ranges::any_of(shares_, is_releasable)) due = io::Instant{INT64_MIN};
   return std::max(due, resume_at_);
 }
 
@@ -31,7 +38,7 @@ io::Duration GroupReader::spare_patience() const {
 }
 
 void GroupReader::lapse(const io::Now& now, Calls& out) {
-  if (lapses_ > now.monotonic) return;
+  if (has_lease(now)) return;
   // It had asked to be woken then.
   if (now.monotonic - lapses_ > options_.patience / 8) ++repeats_.overslept;
   lose_all(out);
@@ -80,6 +87,7 @@ void GroupReader::send_report(const io::Now& now, Calls& out) {
       report.verb = ReaderGroupCall::Verb::join;
       report.patience = options_.patience;
       break;
+    case State::retiring:
     case State::leaving: report.verb = ReaderGroupCall::Verb::leave; break;
     default: break;
   }
@@ -87,6 +95,7 @@ void GroupReader::send_report(const io::Now& now, Calls& out) {
     if (share.done > share.reported || share.releasable()) {
       report.progress.push_back({group, share.epoch, share.done, share.releasable()});
     }
+    if (share.releasable()) released_[group] = share.epoch;
   }
   Sent sent{{}, report.verb, now.monotonic, now.monotonic + timeout_.of(spare_patience()), report.progress};
   sent.call = out.make(target(), std::move(report));
@@ -131,8 +140,8 @@ std::optional<TxnId> GroupReader::kept(GroupId group, Epoch epoch) const {
 
 void GroupReader::leave() {
   if (state_ == State::left || state_ == State::leaving) return;
-  state_ = State::leaving;
-  resume_at_ = io::Instant{INT64_MIN};
+  // One that retires may be asking for just that, and keeps its pause.
+  if (std::exchange(state_, State::leaving) != State::retiring) resume_at_ = io::Instant{INT64_MIN};
 }
 
 bool GroupReader::caught_up() const {
@@ -177,15 +186,13 @@ bool GroupReader::on_failed(io::CallId call, const io::Now& now, Calls& out) {
 void GroupReader::take(const ReaderGroupResult& result, Calls& out) {
   const Sent sent = std::move(*sent_);
   sent_.reset();
-  if (sent.verb == ReaderGroupCall::Verb::leave) {
-    lose_all(out);
-    state_ = State::left;
-    return;
-  }
-  if (state_ != State::leaving) state_ = State::member;
+  if (sent.verb == ReaderGroupCall::Verb::leave) return end_membership(out);
+  const bool retires =
+      std::ranges::any_of(result.shares, [this](const ReaderShare& share) { return has_come_back(share); });
+  if (state_ != State::leaving) state_ = retires ? State::retiring : State::member;
   answered_ = reports_;
   members_ = result.members;
-  lapses_ = sent.at + options_.patience;
+  lapses_ = sent.at + options_.patience - options_.patience / kPatiencePerMargin;
   for (const ReaderProgress& progress : sent.progress) {
     const auto it = shares_.find(progress.group);
     if (it == shares_.end() || it->second.epoch != progress.epoch) continue;
@@ -201,19 +208,35 @@ void GroupReader::take(const ReaderGroupResult& result, Calls& out) {
     // A report from before it lost this share and got it again may have come late: then it begins anew, where the group stands.
     const bool overtaken = kept && it->second.doubted && same->next > it->second.handed;
     if (kept && !overtaken) {
-      if (same->revoked && !it->second.revoked) revoke(it->second, out);
+      const bool goes = same->revoked || retires;
+      if (goes && !it->second.revoked) revoke(it->second, out);
       // Whoever waited for it is gone.
-      if (!same->revoked && it->second.revoked) read(it->first, it->second, result.shares.size());
+      if (!goes && it->second.revoked) read(it->first, it->second, result.shares.size());
       ++it;
     } else {
       lose(it->first, it->second, out);
       it = shares_.erase(it);
     }
   }
-  if (state_ == State::leaving) return;
+  if (state_ != State::member) return;
   for (const ReaderShare& given : result.shares) {
     if (!shares_.contains(given.group)) gain(given, result.shares.size());
   }
+}
+
+bool GroupReader::has_come_back(const ReaderShare& share) const {
+  const auto released = released_.find(share.group);
+  return !share.revoked && released != released_.end() && released->second == share.epoch;
+}
+
+// Its leave is answered. Under the same name a late copy of that would put it out again.
+void GroupReader::end_membership(Calls& out) {
+  lose_all(out);
+  if (std::exchange(state_, State::left) != State::retiring) return;
+  options_.member.low = io::keyed_hash(options_.member.low, {options_.member.high});
+  released_.clear();
+  state_ = State::joining;
+  next_report_ = io::Instant{INT64_MIN};
 }
 
 void GroupReader::gain(const ReaderShare& given, std::size_t shares) {

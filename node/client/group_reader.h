@@ -8,10 +8,12 @@
 //   reported when it loses a share is handed over again by the next one.
 // - Only what the application said it is done with is reported.
 // - Nothing is handed over of a share that may be another's by now: when the coordinator has not answered within the
-//   member's patience, counted from when the answered report was sent, all shares are given up here, too. That counts on clocks of
-//   equal speed, and on no release arriving after the share was read on; positions do not.
+//   member's patience, counted from when the answered report was sent, all shares are given up here, too. That counts on clocks that
+//   drift apart by less than 0.19 %; positions do not.
 // - A revoked share is read no more; it is released as soon as the application is done with what it was handed. When
 //   whoever waited for it is gone before that, it is read on.
+// - A share that was released is never read again: a copy of that report may still come, and hand it to a later heir. If it comes back,
+//   the member *retires*: it finishes its work, leaves, and joins as another member, so that all its epochs end.
 // - That a share's history is dropped ends the member only if the coordinator says afterwards that the share is still its own, and
 //   no further: a member cannot know that another one has read on while its clock stood still, or that an old report of its own came late.
 //
@@ -73,6 +75,7 @@ class GroupReader {
   // Gives up what may be another's by now, as pump() does too. Call it before anything is applied: time may have passed
   // unnoticed.
   void lapse(const io::Now& now, Calls& out);
+  bool has_lease(const io::Now& now) const { return now.monotonic < lapses_; }  // else lapse() is due
   // True if the call was this member's.
   bool on_reply(io::CallId call, const ClientReply& reply, const io::Now& now, Calls& out);
   bool on_failed(io::CallId call, const io::Now& now, Calls& out);
@@ -120,6 +123,7 @@ class GroupReader {
 
   // The group's position in a share of this member, as the cluster told it; nothing if it has no such share.
   [[nodiscard]] std::optional<TxnId> kept(GroupId group, Epoch epoch) const;
+  const MemberId& member() const { return options_.member; }  // another one after it has retired
   std::size_t shares() const { return shares_.size(); }
   std::uint32_t members() const { return members_; }  // of the group, as of the last answer
   // All that was committed when a node answered last, of each share, is handed over and done.
@@ -131,7 +135,7 @@ class GroupReader {
   NodeId target() const { return options_.nodes[target_]; }
 
  private:
-  enum class State : std::uint8_t { joining, member, leaving, left };
+  enum class State : std::uint8_t { joining, member, retiring, leaving, left };
   struct Share {
     Epoch epoch;
     std::unique_ptr<Reader> reader;  // none: revoked
@@ -157,6 +161,8 @@ class GroupReader {
   void look_at_failure(Share& share);
   void send_report(const io::Now& now, Calls& out);
   void take(const ReaderGroupResult& result, Calls& out);
+  bool has_come_back(const ReaderShare& share) const;
+  void end_membership(Calls& out);
   void gain(const ReaderShare& given, std::size_t shares);
   void read(GroupId group, Share& share, std::size_t shares);
   void revoke(Share& share, Calls& out);
@@ -169,6 +175,7 @@ class GroupReader {
   CallTimeout timeout_;  // of reports
   State state_ = State::joining;
   std::map<GroupId, Share> shares_;
+  std::map<GroupId, Epoch> released_;  // the last of each partition; it outlasts a lapse
   std::vector<ShareChange> changes_;
   std::optional<Sent> sent_;
   io::Instant next_report_{INT64_MIN};

@@ -131,12 +131,47 @@ TEST_F(GroupReaderTest, AShareThatNobodyWaitsForAnyMoreIsReadOn) {
   feed(GroupId(1), 5);
   pass(io::seconds(1));
   assign({{GroupId(1), Epoch(1), TxnId(0), true}});
-  reader->done(GroupId(1), Epoch(1), TxnId(5));
-  pump();
-  assign({{GroupId(1), Epoch(1), TxnId(5), false}});
+  pass(io::seconds(1));
+  assign({{GroupId(1), Epoch(1), TxnId(0), false}});
   EXPECT_EQ(std::get<FeedCall>(feeds.back().body).from, TxnId(5));
   feed(GroupId(1), 2);
   EXPECT_EQ(handed.size(), 7u);
+}
+
+TEST_F(GroupReaderTest, RetiresWhenAReleasedShareComesBack) {
+  // A late copy of the release would give the next heir what is being read here.
+  assign({{GroupId(1), Epoch(1), TxnId(0), true}, {GroupId(2), Epoch(1), TxnId(0), false}});
+  ASSERT_TRUE(report().progress.at(0).released);
+  feed(GroupId(2), 5);
+  const std::size_t calls = feeds.size() + reports.size();
+  assign({{GroupId(1), Epoch(1), TxnId(0), false}, {GroupId(2), Epoch(1), TxnId(0), false}});
+  EXPECT_EQ(feeds.size() + reports.size(), calls) << "it waits for its work";
+  reader->done(GroupId(2), Epoch(1), TxnId(5));
+  pump();
+  EXPECT_EQ(report().verb, ReaderGroupCall::Verb::leave);
+  EXPECT_EQ(report().progress.at(1).next, TxnId(5));
+  assign({});
+  EXPECT_FALSE(reader->has_left());
+  EXPECT_EQ(report().verb, ReaderGroupCall::Verb::join);
+  EXPECT_NE(report().member, kSelf);
+}
+
+TEST_F(GroupReaderTest, RemembersAReleaseBeyondALapse) {
+  // The report that was never answered is the likeliest to come late.
+  assign({{GroupId(1), Epoch(1), TxnId(0), true}});
+  pass(io::seconds(3));
+  pass(io::seconds(1));
+  ASSERT_EQ(report().verb, ReaderGroupCall::Verb::join);
+  assign({{GroupId(1), Epoch(1), TxnId(0), false}});
+  EXPECT_TRUE(feeds.empty());
+  EXPECT_EQ(report().verb, ReaderGroupCall::Verb::leave);
+}
+
+TEST_F(GroupReaderTest, AllowsForDrift) {
+  // With its clock 500 ppm slow, and the leader's as much fast, it is put out 3 ms early.
+  assign({{GroupId(1), Epoch(1), TxnId(0), false}});
+  pass(io::milliseconds(2997));
+  EXPECT_EQ(reader->shares(), 0u);
 }
 
 TEST_F(GroupReaderTest, WithoutAnswersItGivesItsSharesUp) {

@@ -33,21 +33,20 @@ GroupReaderOptions reader_options(const JoinOptions& options, std::vector<NodeId
 Membership::Membership(const JoinOptions& options, std::vector<NodeId> nodes, MemberId member,
                        std::uint64_t seed, const GroupReaderOptions& reading)
     : options_(options),
-      self_(member),
       reader_(reader_options(options, std::move(nodes), member, seed, reading)),
       seed_(seed) {
   REEL_ASSERT(options_.apply && options_.apply_attempts_max > 0);
 }
 
 // Changes come before what was read, so that nothing is handed to a share that is not here yet, or is another's by now.
-void Membership::settle(const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end) {
+void Membership::settle(std::uint32_t apply_max, TurnEnd& turn_end) {
   tell_changes();
   take_in();
   // From where the last turn ended, once around; one transaction at least, whatever else this client applies.
   auto at = shares_.upper_bound(std::exchange(last_served_, GroupId()));
   for (std::size_t left = shares_.size(); left > 0; --left, ++at) {
     if (at == shares_.end()) at = shares_.begin();
-    if (apply_some(at->second, now, apply_max, turn_end) && turn_end.is_over()) {
+    if (apply_some(at->second, apply_max, turn_end) && turn_end.is_over()) {
       last_served_ = at->first;
       break;
     }
@@ -89,14 +88,17 @@ void Membership::take_in() {
 }
 
 // False: none was passed.
-bool Membership::apply_some(Share& share, const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end) {
+bool Membership::apply_some(Share& share, std::uint32_t apply_max, TurnEnd& turn_end) {
+  if (share.applier.idle()) return false;
   bool any = false;
-  for (std::uint32_t i = 0; i < apply_max && !leaving_; ++i) {
+  io::Now now = turn_end.look();
+  for (std::uint32_t i = 0; i < apply_max && !leaving_ && reader_.has_lease(now); ++i) {
     const auto passed = share.applier.apply_one(now);
     if (!passed) break;
     this->passed(share, *passed);
     any = true;
-    if (turn_end.has_come()) break;
+    now = turn_end.look();
+    if (turn_end.is_over()) break;
   }
   if (share.applier.take_news() && options_.on_stopped) {
     options_.on_stopped(share.applier.group(), view_of(share.applier));

@@ -6,11 +6,12 @@
 // - A transaction counts as done when it is applied or skipped; with done_by_hand when the application says so. Only what is
 //   done moves the group's position: what a member applied and did not report is applied again by whoever comes after it.
 // - What has come of a share that others wait for, and is not applied yet, is given back, not applied.
+// - No application begins when the lease is over, however long those before it took.
 // - Poison holds up its own partition only, wherever it goes; the share stays with this member until it leaves.
 //
 // Bounds: of each share at most two feed answers wait, one here and one in the GroupReader; each of its part of bytes_total
 // and an entry.
-// Cost: a turn is O(shares).
+// Cost: a turn is O(shares); a look at the clock for each transaction.
 #pragma once
 
 #include <functional>
@@ -70,7 +71,7 @@ class Membership {
   }
   // Tells what changed, applies at most `apply_max` transactions of each share, as long as the turn lasts. Callbacks may call
   // anything of this but settle().
-  void settle(const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end);
+  void settle(std::uint32_t apply_max, TurnEnd& turn_end);
   // As GroupReader::lapse(), before settle().
   void lapse(const io::Now& now, Calls& out) { reader_.lapse(now, out); }
   // When pump() or settle() has something to do.
@@ -86,7 +87,7 @@ class Membership {
   bool failed() const { return failure().has_value(); }
   const std::optional<std::string>& failure() const { return reader_.failure(); }
 
-  const MemberId& self() const { return self_; }
+  const MemberId& self() const { return reader_.member(); }
   std::vector<ShareState> shares() const;
   std::uint32_t members() const { return reader_.members(); }
   // All that was committed when a node answered last, of each share, is applied and done.
@@ -103,12 +104,11 @@ class Membership {
 
   void tell_changes();
   void take_in();
-  bool apply_some(Share& share, const io::Now& now, std::uint32_t apply_max, TurnEnd& turn_end);
+  bool apply_some(Share& share, std::uint32_t apply_max, TurnEnd& turn_end);
   void passed(Share& share, const Applier::Passed& passed);
   static ViewState view_of(const Applier& applier);
 
   JoinOptions options_;
-  MemberId self_;
   GroupReader reader_;
   std::uint64_t seed_;
   std::map<GroupId, Share> shares_;

@@ -347,6 +347,7 @@ bool Submitter::has_something_to_execute() const {
 // ---- sending ----------------------------------------------------------------------------------------------------
 
 void Submitter::pump(const io::Now& now, Calls& out) {
+  new_calls_ = 0;
   if (failure_) return;
   time_out(now, out);
   take_back(now, out);
@@ -381,6 +382,13 @@ void Submitter::note_sent(io::CallId call, Sent sent, const io::Now& now) {
   resolving_ += sent.what == Sent::What::resolve ? 1 : 0;
   opening_ = opening_ || sent.what == Sent::What::open;
   calls_.emplace(call, std::move(sent));
+  ++new_calls_;
+}
+
+void Submitter::delay_new_calls(io::Duration delay) {
+  REEL_ASSERT(new_calls_ <= calls_.size());
+  for (auto at = std::prev(calls_.end(), new_calls_); at != calls_.end(); ++at)
+    at->second.expires = at->second.expires + delay;
 }
 
 void Submitter::open_session(const io::Now& now, Calls& out) {

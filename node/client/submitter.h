@@ -152,6 +152,8 @@ class Submitter {
 
   // Executes and sends what may be sent. Call once after submits, views, replies and wakes.
   void pump(const io::Now& now, Calls& out);
+  // The calls of the last pump() leave so long after its `now`, for executions take time. That is not held against the node.
+  void delay_new_calls(io::Duration delay);
   // True if the call was this submitter's.
   bool on_reply(io::CallId call, const ClientReply& reply, const io::Now& now, Calls& out);
   bool on_failed(io::CallId call, const io::Now& now, Calls& out);
@@ -272,6 +274,7 @@ class Submitter {
   std::map<io::CallId, Sent> calls_;
   std::uint32_t appends_ = 0;  // of the calls
   std::uint32_t resolving_ = 0;
+  std::uint32_t new_calls_ = 0;  // the last so many are of the last pump()
   bool opening_ = false;
   std::vector<SubmitOutcome> outcomes_;
   std::optional<TxnId> applied_;

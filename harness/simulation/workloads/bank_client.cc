@@ -7,16 +7,12 @@
 #include <vector>
 
 #include "harness/simulation/workloads/bank_operation.h"
-#include "harness/simulation/workloads/client_choices.h"
-#include "harness/simulation/workloads/patience.h"
-#include "harness/simulation/workloads/programs.h"
 
 namespace reel::harness {
 namespace {
 
 using BankVerb = model::BankOperation::Verb;
 using Kind = client::SubmitOutcome::Kind;
-using Ending = client::SubmitOutcome::Ending;
 
 enum : std::uint32_t { kBankDraw = 30 };
 
@@ -55,47 +51,11 @@ std::vector<ListUse> lists_of(const model::BankOperation& operation) {
   return {};
 }
 
-class BankProgram final : public client::Driver {
+class BankProgram final : public SubmittingProgram {
  public:
-  BankProgram(io::Ports& ports, const BankPlan& plan, BankMemory& memory, Oracles& oracles,
-              sim::Decisions& decisions)
-      : Driver(ports, *plan.call_codec),
-        plan_(plan),
-        memory_(memory),
-        oracles_(oracles),
-        choices_(decisions, kBankDraw, plan.self, memory.draws) {
-    ++memory_.lives;
-    memory_.operations.give_up_open();
-    memory_.history.begin_life(plan.self.value * 1000 + memory_.lives);
-    client::ReaderOptions reader = plan.reader;
-    reader.nodes = plan.nodes;
-    reader.group = kBankGroup;
-    reader.seed = plan.seed;
-    open_reader(reader);
-    memory_.position = TxnId();
-    oracles.feed_opened(kBankGroup, plan.self, TxnId(0));
-    client::SubmitterOptions submitter = plan.submitter;
-    submitter.nodes = plan.nodes;
-    submitter.group = kBankGroup;
-    submitter.session.high = choices_.bits();
-    submitter.session.low = choices_.bits();
-    submitter.grace = kGrace;
-    submitter.seed = choices_.bits();
-    submitter.attempts_max = 2 + static_cast<std::uint32_t>(choices_.below(8));
-    submitter.call_transactions_max = 1 + static_cast<std::uint32_t>(choices_.below(8));
-    submitter.calls_in_flight_max =
-        std::min(submitter.calls_in_flight_max, 1 + static_cast<std::uint32_t>(choices_.below(4)));
-    open_submitter(submitter);
-  }
-
-  void on_start() override {
-    set_alarm(ports().clock.now().monotonic);
-    flush();
-  }
-  void on_alarm() override;
-  void on_transaction(const log::Transaction& transaction) override;
-  void on_submitted(const client::SubmitOutcome& outcome) override;
-  void on_progress() override;
+  BankProgram(io::Ports& ports, const SubmittingPlan& plan, std::uint32_t accounts, SubmittingMemory& memory,
+              Oracles& oracles, sim::Decisions& decisions)
+      : SubmittingProgram(ports, plan, memory, oracles, decisions, kBankDraw), account_count_(accounts) {}
 
  private:
   struct Account {
@@ -108,34 +68,28 @@ class BankProgram final : public client::Driver {
     std::uint32_t account = 0;
     std::uint32_t to = 0;
     std::uint64_t amount = 0;
-    std::uint64_t number = 0;
     std::vector<model::LockRequest> attempts;    // what each asked for
     std::optional<ClientHistory::Attempt> kept;  // the last, in the history
-    io::Instant ends_by;
   };
 
-  model::BankRequest request_of(const Order& order) const {
-    return {plan_.self.value, memory_.lives, order.number};
+  model::BankRequest request_of(client::SubmitId id) const {
+    return {plan_.self.value, memory_.lives, id.value};
   }
 
+  io::Duration draw(client::SubmitId id) override;
+  std::optional<client::Prepared> execute(const client::View& view) override;
+  void apply(const log::Transaction& transaction) override;
+  void end(const client::SubmitOutcome& outcome) override;
+
   Order draw_order();
-  void submit();
-  void cancel_one();
-  std::optional<client::Prepared> execute(Order& order, const client::View& view);
   std::optional<client::Prepared> prepare(Order& order, model::BankOperation& operation) const;
   void keep(Order& order, const model::BankOperation& operation);
-  void check_view(const Order& order, const client::View& view);
   void check_refusal(const Order& order, const Refusal& refusal, std::uint32_t attempt);
-  void apply(const model::BankOperation& operation);
+  void book(const model::BankOperation& operation);
 
-  BankPlan plan_;
-  BankMemory& memory_;
-  Oracles& oracles_;
-  ClientChoices choices_;
+  std::uint32_t account_count_;
   std::map<std::uint32_t, Account> accounts_;  // the view
   std::map<client::SubmitId, Order> orders_;   // outstanding
-  std::uint64_t submits_ = 0;
-  RepeatMarks repeats_;
 };
 
 // ---- orders -----------------------------------------------------------------------------------------------------
@@ -144,9 +98,9 @@ class BankProgram final : public client::Driver {
 BankProgram::Order BankProgram::draw_order() {
   Order order;
   const std::uint64_t verb = choices_.below(20, 1);  // neutral: open it, or deposit
-  order.account = static_cast<std::uint32_t>(choices_.below(plan_.accounts));
+  order.account = static_cast<std::uint32_t>(choices_.below(account_count_));
   order.to =
-      (order.account + 1 + static_cast<std::uint32_t>(choices_.below(plan_.accounts - 1))) % plan_.accounts;
+      (order.account + 1 + static_cast<std::uint32_t>(choices_.below(account_count_ - 1))) % account_count_;
   order.amount = 1 + choices_.below(1000);
   const bool open = accounts_[order.account].open;
   if (verb == 0 || (!open && verb < 16)) {
@@ -157,54 +111,22 @@ BankProgram::Order BankProgram::draw_order() {
   return order;
 }
 
-void BankProgram::submit() {
-  ++memory_.operations.begun;
-  const io::Instant now = ports().clock.now().monotonic;
-  Order order = draw_order();
-  order.number = ++submits_;
-  const bool hurried = plan_.impatient && choices_.one_in(4);
-  const io::Duration patience =
-      hurried ? io::microseconds(static_cast<std::int64_t>(choices_.below(60'000))) : kPatience;
-  order.ends_by = now + patience + kGrace + kSlack;
-  // An outcome is told in a later turn: by then the order is here.
-  const client::SubmitId next(submits_);
-  orders_.emplace(next, std::move(order));
-  const client::SubmitId id = submitter()->submit(
-      {[this, next](const client::View& view) { return execute(orders_.at(next), view); }, now + patience});
-  if (id != next) oracles_.complain("submit-outcome", "submits are not numbered 1, 2, 3");
-}
-
-void BankProgram::cancel_one() {
-  if (orders_.empty()) return;
-  const auto chosen = std::next(orders_.begin(), static_cast<std::ptrdiff_t>(choices_.below(orders_.size())));
-  submitter()->cancel(chosen->first, ports().clock.now());
-}
-
-void BankProgram::on_alarm() {
-  while (memory_.operations.begun < plan_.operations && orders_.size() < plan_.outstanding &&
-         submitter()->can_submit()) {
-    submit();
-    if (choices_.below(3) == 0) break;
-  }
-  if (plan_.impatient && choices_.one_in(12)) cancel_one();
-  if (memory_.operations.begun >= plan_.operations && orders_.empty()) {
-    if (plan_.canary->is_due() && submitter()->can_submit()) submit();
-    if (!plan_.canary->is_over()) set_alarm(ports().clock.now().monotonic + Canary::kLook);
-    return;
-  }
-  set_alarm(ports().clock.now().monotonic + choices_.pause(plan_.think_mean));
+io::Duration BankProgram::draw(client::SubmitId id) {
+  orders_.emplace(id, draw_order());
+  return draw_patience();
 }
 
 // ---- execution --------------------------------------------------------------------------------------------------
 
-std::optional<client::Prepared> BankProgram::execute(Order& order, const client::View& view) {
-  check_view(order, view);
+std::optional<client::Prepared> BankProgram::execute(const client::View& view) {
+  Order& order = orders_.at(view.submit);
+  if (view.refusal) check_refusal(order, *view.refusal, view.refused);
   order.attempts.emplace_back();
   // It is executed again because it can no longer commit as it was.
   if (order.kept) memory_.history.aborted(*order.kept);
   order.kept.reset();
-  model::BankOperation operation{order.verb,   order.account,     order.to,
-                                 order.amount, request_of(order), order.attempts.size()};
+  model::BankOperation operation{order.verb,   order.account,           order.to,
+                                 order.amount, request_of(view.submit), order.attempts.size()};
   std::optional<client::Prepared> prepared = prepare(order, operation);
   if (!prepared) return prepared;
   order.attempts.back() = harness::request_of(*prepared, view.applied);
@@ -254,21 +176,6 @@ std::optional<client::Prepared> BankProgram::prepare(Order& order, model::BankOp
   return prepared;
 }
 
-// What the submitter promises of the view that an attempt is made from.
-void BankProgram::check_view(const Order& order, const client::View& view) {
-  const std::optional<TxnId> applied =
-      memory_.position.value == 0 ? std::nullopt : std::optional(memory_.position - 1);
-  if (view.applied != applied)
-    oracles_.complain("submit-view", "an execution is not based on the newest view");
-  if (!view.refusal) return;
-  oracles_.mark("submit.executed_again");
-  check_refusal(order, *view.refusal, view.refused);
-  if (view.refusal->code == RefusalCode::conflict && (!applied || *applied < view.refusal->id)) {
-    oracles_.complain("submit-view", "a submit is executed again before its view holds transaction " +
-                                         std::to_string(view.refusal->id.value) + ", which refused it");
-  }
-}
-
 void BankProgram::check_refusal(const Order& order, const Refusal& refusal, std::uint32_t attempt) {
   if (attempt == 0 || attempt > order.attempts.size()) {
     return oracles_.complain("submit-view", "a refusal of an attempt that was never made");
@@ -283,18 +190,13 @@ void BankProgram::check_refusal(const Order& order, const Refusal& refusal, std:
 
 // ---- the view ---------------------------------------------------------------------------------------------------
 
-void BankProgram::on_transaction(const log::Transaction& transaction) {
-  oracles_.fed(kBankGroup, plan_.self, transaction);
-  memory_.position = transaction.id + 1;
-  if (const auto operation = parse_bank_operation(transaction.record.data)) {
-    apply(*operation);
-  } else {
-    oracles_.complain("bank-rule", "the bank's log holds something else");
-  }
-  submitter()->applied(transaction.id);
+void BankProgram::apply(const log::Transaction& transaction) {
+  const auto operation = parse_bank_operation(transaction.record.data);
+  if (!operation) return oracles_.complain("bank-rule", "the bank's log holds something else");
+  book(*operation);
 }
 
-void BankProgram::apply(const model::BankOperation& operation) {
+void BankProgram::book(const model::BankOperation& operation) {
   for (const ListUse& use : lists_of(operation)) {
     if (use.appended) memory_.history.apply(use.list, value_of(operation));
   }
@@ -312,25 +214,13 @@ void BankProgram::apply(const model::BankOperation& operation) {
 
 // ---- outcomes ---------------------------------------------------------------------------------------------------
 
-void BankProgram::on_submitted(const client::SubmitOutcome& outcome) {
-  const auto found = orders_.find(outcome.submit);
-  if (found == orders_.end()) return oracles_.complain("submit-outcome", "a submit ended twice");
-  const Order& order = found->second;
-  oracles_.mark(mark_of(outcome.kind));
-  if (outcome.ending == Ending::expired) oracles_.mark("submit.session_expired");
-  const io::Instant now = ports().clock.now().monotonic;
-  // A deadline that passed while the process stood still is met with when it goes on.
-  if (now > std::max(order.ends_by, plan_.woke_at() + kGrace + kSlack)) {
-    oracles_.complain("submit-deadline", "a submit ended " + std::to_string((now - order.ends_by).ns) +
-                                             " ns after it had to, as " + client::name_of(outcome.kind));
-  }
+void BankProgram::end(const client::SubmitOutcome& outcome) {
+  const Order& order = orders_.at(outcome.submit);
   model::BankOutcome told = model::BankOutcome::never;
   switch (outcome.kind) {
     case Kind::committed:
-      if (plan_.canary->is_due()) plan_.canary->end();
       told = model::BankOutcome::committed;
       memory_.history.committed(*order.kept, plan_.clock());
-      oracles_.acknowledged(kBankGroup, outcome.session, {outcome.sequence, 1, outcome.id, outcome.time});
       break;
     case Kind::conflict:
     case Kind::stale: check_refusal(order, *outcome.refusal, outcome.refused); break;
@@ -344,22 +234,16 @@ void BankProgram::on_submitted(const client::SubmitOutcome& outcome) {
     case Kind::unknown: told = model::BankOutcome::unknown; break;
   }
   if (told == model::BankOutcome::never && order.kept) memory_.history.aborted(*order.kept);
-  oracles_.banked(request_of(order), told, outcome.id, order.attempts.size());
-  orders_.erase(found);
-  ++memory_.operations.ended;
-}
-
-void BankProgram::on_progress() {
-  repeats_.tell(submitter()->repeats(), oracles_);
-  if (readers().front()->failure()) oracles_.complain("feed", *readers().front()->failure());
-  if (submitter()->failure()) oracles_.complain("client-refused", submitter()->failure()->text);
+  oracles_.banked(request_of(outcome.submit), told, outcome.id, order.attempts.size());
+  orders_.erase(outcome.submit);
 }
 
 }  // namespace
 
-std::unique_ptr<io::Host> make_bank_client(io::Ports& ports, const BankPlan& plan, BankMemory& memory,
-                                           Oracles& oracles, sim::Decisions& decisions) {
-  return std::make_unique<BankProgram>(ports, plan, memory, oracles, decisions);
+std::unique_ptr<io::Host> make_bank_client(io::Ports& ports, const SubmittingPlan& plan,
+                                           std::uint32_t accounts, SubmittingMemory& memory, Oracles& oracles,
+                                           sim::Decisions& decisions) {
+  return std::make_unique<BankProgram>(ports, plan, accounts, memory, oracles, decisions);
 }
 
 }  // namespace reel::harness

@@ -34,7 +34,7 @@ class MemberProgram final : public io::Host {
     options.nodes = plan_.nodes;
     options.entropy.high = choices_.bits();
     options.entropy.low = choices_.bits();
-    options.apply_max = static_cast<std::uint32_t>(1 + choices_.below(8));
+    options.apply_max = static_cast<std::uint32_t>(1 + choices_.below(plan.habits->is_slow() ? 256 : 8));
     client_.emplace(ports_, *plan.call_codec, std::move(options));
   }
 
@@ -49,6 +49,8 @@ class MemberProgram final : public io::Host {
     look();
   }
   void on_reply(io::CallId call, io::Parcel body) override {
+    if (body.is<ClientReply>() && std::holds_alternative<ReaderGroupResult>(body.get<ClientReply>()))
+      answered_at_ = now();
     client_->on_reply(call, std::move(body));
     look();
   }
@@ -93,9 +95,13 @@ class MemberProgram final : public io::Host {
     options.retry_min = io::milliseconds(2);
     options.retry_max = io::milliseconds(50);
     options.done_by_hand = by_hand_;
-    options.on_share = [this](const client::ShareChange& change) { on_share(change); };
+    options.on_share = [this](const client::ShareChange& change) {
+      on_share(change);
+      linger();
+    };
     options.on_stopped = [this](GroupId group, const client::ViewState&) {
       oracles_.mark("group_reader.share_stopped");
+      if (plan_.habits->reenters()) return let_go_on(group);
       shares_.at(group).stopped = true;
     };
     options.on_failed = [this](const std::string& why) { oracles_.complain("group-refused", why); };
@@ -112,6 +118,8 @@ class MemberProgram final : public io::Host {
       oracles_.mark("group_reader.share_lost");
       return;
     }
+    const MemberId self = client_->membership(kReaderGroup)->self();
+    if (std::exchange(member_, self) != self) oracles_.mark("group_reader.retired");
     shares_[change.group] = {change.epoch, change.next, change.next};
     oracles_.mark(change.epoch.value > 1 ? "group_reader.share_taken_over" : "group_reader.share_gained");
     oracles_.group_gained(member_, change.group, change.epoch, change.next);
@@ -120,9 +128,20 @@ class MemberProgram final : public io::Host {
 
   std::expected<void, std::string> apply(GroupId group, const log::Transaction& transaction) {
     if (leaving_) oracles_.complain("group-order", "a transaction was handed to a member that leaves");
+    if (now() >= answered_at_ + plan_.patience)
+      oracles_.complain("group-lease", "a transaction was handed to a member whose patience is over");
+    linger();
     if (fails_ && choices_.one_in(16)) return std::unexpected(std::string("not now"));
     pass(group, transaction);
+    if (by_hand_ && plan_.habits->reenters()) report_done(group, shares_.at(group), transaction.id + 1);
     return {};
+  }
+  // Within a callback.
+  void linger() {
+    plan_.habits->work(now());
+    if (memory_.moves >= plan_.moves_max || !plan_.habits->reenters() || !choices_.one_in(8)) return;
+    ++memory_.moves;
+    leave();
   }
   client::Verdict judge(const client::Poison& poison) {
     const std::uint64_t verdict = choices_.below(4);
@@ -143,6 +162,10 @@ class MemberProgram final : public io::Host {
     share.done = next;
     oracles_.group_done(member_, group, share.epoch, next);
   }
+  void report_done(GroupId group, Share& share, TxnId next) {
+    be_done(group, share, next);
+    client_->done(kReaderGroup, group, share.epoch, next);
+  }
 
   // Works on what it was handed, one piece at a time.
   void act() {
@@ -155,8 +178,7 @@ class MemberProgram final : public io::Host {
       if (busy || share.done == share.handed) continue;
       const std::uint64_t left = share.handed - share.done;
       const std::uint64_t piece = choices_.one_in(3) ? 1 + choices_.below(left) : left;
-      be_done(group, share, share.done + piece);
-      client_->done(kReaderGroup, group, share.epoch, share.done);
+      report_done(group, share, share.done + piece);
     }
     io::Duration pause = choices_.pause(kWorkMean);
     if (goes_at_ <= now()) {
@@ -210,6 +232,7 @@ class MemberProgram final : public io::Host {
   bool fails_ = false;
   bool slow_ = false;  // its work outlasts reports: a share stays revoked for a while
   io::Instant busy_until_{INT64_MIN};
+  io::Instant answered_at_;  // a report, the last time
   bool leaving_ = false;
   std::optional<io::Instant> comes_at_;  // of a guest that is away
   io::Instant goes_at_ = io::kNever;

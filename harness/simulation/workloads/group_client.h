@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/callback_habits.h"
 #include "node/client/client.h"
 #include "node/client_message.h"
 #include "sim/decisions.h"
@@ -35,6 +36,7 @@ struct MemberPlan {
   const io::ParcelCodec* call_codec = nullptr;
   std::vector<NodeId> nodes;  // the first is asked first
   NodeId self;
+  CallbackHabits* habits = nullptr;  // outlives the client
   io::Duration patience = io::seconds(1);
   std::uint32_t moves_max = 6;     // in all its lives: leaving and joining again, silences
   std::uint32_t visits = 0;        // of a guest, in all its lives; 0: it is none

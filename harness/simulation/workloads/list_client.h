@@ -11,48 +11,19 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
-#include <vector>
 
-#include "harness/simulation/oracles.h"
-#include "harness/simulation/workloads/canary.h"
-#include "harness/simulation/workloads/client_history.h"
-#include "harness/simulation/workloads/operation_count.h"
-#include "node/client/driver.h"
-#include "sim/decisions.h"
+#include "harness/simulation/workloads/submitting_program.h"
 
 namespace reel::harness {
 
-// Survives the client's crashes.
-struct ListMemory {
-  OperationCount operations;
-  std::uint64_t lives = 0;
-  std::uint64_t draws = 0;   // so that no life repeats another
-  std::uint64_t values = 0;  // nor a value
-  ClientHistory history;
-  TxnId position;  // in the feed; each life reads from the beginning
+struct ListMemory : SubmittingMemory {
+  std::uint64_t values = 0;  // that were appended: no life repeats one
 };
 
-struct ListPlan {
-  const io::ParcelCodec* call_codec = nullptr;
-  std::vector<NodeId> nodes;  // the first is asked first
-  NodeId self;
-  Canary* canary = nullptr;  // outlives the client
-  std::uint32_t operations = 0;
-  std::uint32_t keys = 4;                            // lists at one time, shared by all clients
-  std::uint32_t outstanding = 4;                     // submits at once
-  bool impatient = true;                             // some submits have hardly any time, some are cancelled
-  std::uint32_t bytes_taken = kTransactionBytesMax;  // of data, by every node
-  io::Duration think_mean = io::milliseconds(30);
-  std::uint64_t seed = 0;
-  client::ReaderOptions reader{};        // how calls are made; the rest is filled in
-  client::SubmitterOptions submitter{};  // likewise
-  std::function<std::uint64_t()> clock;  // one clock for all clients: the world's
-};
-
-[[nodiscard]] std::unique_ptr<io::Host> make_list_client(io::Ports& ports, const ListPlan& plan,
-                                                         ListMemory& memory, Oracles& oracles,
-                                                         sim::Decisions& decisions);
+// `keys`: lists at one time, shared by all clients.
+[[nodiscard]] std::unique_ptr<io::Host> make_list_client(io::Ports& ports, const SubmittingPlan& plan,
+                                                         std::uint32_t keys, ListMemory& memory,
+                                                         Oracles& oracles, sim::Decisions& decisions);
 
 }  // namespace reel::harness

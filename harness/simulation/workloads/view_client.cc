@@ -10,6 +10,7 @@
 #include "harness/simulation/workloads/client_choices.h"
 #include "harness/simulation/workloads/patience.h"
 #include "harness/simulation/workloads/shared_clock.h"
+#include "harness/simulation/workloads/submit_watch.h"
 #include "io/ports/endian.h"
 #include "io/wire/codec.h"
 
@@ -81,7 +82,8 @@ class ViewProgram final : public io::Host {
     ++memory_.lives;
     memory_.operations.give_up_open();
     if (!plan.durable) memory_.applied.clear();
-    client_.emplace(ports_, *plan.call_codec, draw_options());
+    plan_.client = draw_options();
+    client_.emplace(ports_, *plan.call_codec, plan_.client);
   }
 
   void on_start() override {
@@ -111,12 +113,10 @@ class ViewProgram final : public io::Host {
     Sort sort{};
     std::uint64_t key = 0;
     bool reads = false;
-    std::uint32_t attempts = 0;
-    bool vetoed = false;
     bool is_canary = false;
     std::optional<model::LockRequest> last;  // what the last attempt asked for
     std::optional<client::SubmitOutcome> committed;
-    io::Instant ends_by;
+    std::optional<SubmitWatch> watch;  // once it is submitted
   };
   struct Ended {
     GroupId group;
@@ -124,6 +124,9 @@ class ViewProgram final : public io::Host {
   };
 
   io::Instant now() const { return ports_.clock.now().monotonic; }
+  GroupId any_partition() {
+    return GroupId(1 + static_cast<std::uint32_t>(choices_.below(plan_.partitions)));
+  }
   void complain(const char* oracle, const std::string& text) { oracles_.complain(oracle, text); }
 
   client::ClientOptions draw_options();
@@ -136,6 +139,7 @@ class ViewProgram final : public io::Host {
   void pass(GroupId group, const log::Transaction& transaction);
   // ---- what it does
   void act();
+  void linger();
   void submit();
   bool submit(Order order, client::Submission submission);
   std::optional<client::Prepared> execute(Order& order, std::uint64_t number, const client::View& view);
@@ -143,6 +147,7 @@ class ViewProgram final : public io::Host {
   void flush();
   void ask();
   void look_up(GroupId group);
+  void query(GroupId group);
   void resolve_one();
   void remount(GroupId group);
   void let_stopped_views_go_on();
@@ -157,7 +162,7 @@ class ViewProgram final : public io::Host {
   void on_applied(std::uint64_t number, const client::SubmitOutcome& outcome, Application how);
   void on_failed(std::uint64_t number, const client::SubmitOutcome& outcome);
   void check_refusal(const Order& order, const Refusal& refusal);
-  void check_in_time(const char* oracle, io::Instant ends_by);
+  void check_questions();
   void end(std::uint64_t number, const client::SubmitOutcome& outcome);
   void check_resolved(const Ended& ended, const ResolveResult& result);
   // Registers a question, and returns what must be called at its end.
@@ -213,9 +218,20 @@ void ViewProgram::mount(GroupId group) {
   options.from = from;
   options.retry_min = io::milliseconds(2);
   options.retry_max = io::milliseconds(100);
-  options.apply = [this](GroupId of, const log::Transaction& transaction) { return apply(of, transaction); };
-  options.dead_letter = [this](const client::Poison& poison) { return judge(poison); };
-  options.on_stopped = [this](GroupId of, const client::ViewState& state) { on_stopped(of, state); };
+  options.apply = [this](GroupId of, const log::Transaction& transaction) {
+    auto applied = apply(of, transaction);
+    linger();
+    return applied;
+  };
+  options.dead_letter = [this](const client::Poison& poison) {
+    const Verdict verdict = judge(poison);
+    linger();
+    return verdict;
+  };
+  options.on_stopped = [this](GroupId of, const client::ViewState& state) {
+    on_stopped(of, state);
+    linger();
+  };
   if (!client_->mount(group, std::move(options))) complain("view-order", "a partition cannot be mounted");
 }
 
@@ -352,14 +368,29 @@ void ViewProgram::act() {
     if (!closing_ && choices_.one_in(6)) flush();
     if (!closing_ && choices_.one_in(3)) ask();
   }
-  if (!closing_ && more && choices_.one_in(24))
-    remount(GroupId(1 + static_cast<std::uint32_t>(choices_.below(plan_.partitions))));
+  if (!closing_ && more && choices_.one_in(24)) remount(any_partition());
   let_stopped_views_go_on();
-  for (const auto& [number, ends_by] : questions_) check_in_time("question-deadline", ends_by);
+  check_questions();
   if (!more && orders_.empty() && !closing_ && memory_.lives % 2 == 0) close();
   client_->pump();
   const io::Duration pause = choices_.pause(plan_.think_mean);
   clock_.wake_program_at(memory_.closed ? io::kNever : now() + pause);
+}
+
+// Within a callback that may call anything.
+void ViewProgram::linger() {
+  plan_.habits->work(now());
+  if (closing_ || memory_.operations.begun >= plan_.operations || !plan_.habits->reenters()) return;
+  oracles_.mark("client.reentered");
+  switch (choices_.below(8)) {
+    case 1: cancel_one(); break;
+    case 2: flush(); break;
+    case 3: ask(); break;
+    case 4: remount(any_partition()); break;
+    case 5: let_stopped_views_go_on(); break;
+    default: submit(); break;
+  }
+  client_->pump();
 }
 
 void ViewProgram::submit() {
@@ -372,7 +403,7 @@ void ViewProgram::submit() {
       hurried ? io::microseconds(1 + static_cast<std::int64_t>(choices_.below(60'000))) : kPatience;
   client::Submission submission;
   if (choices_.one_in(2)) {
-    order.group = GroupId(1 + static_cast<std::uint32_t>(choices_.below(plan_.partitions)));
+    order.group = any_partition();
     submission.partition = order.group;
   } else {
     submission.key = "key " + std::to_string(order.key);
@@ -387,7 +418,7 @@ void ViewProgram::submit() {
 // False: it was not taken.
 bool ViewProgram::submit(Order order, client::Submission submission) {
   const std::uint64_t number = ++numbers_;
-  order.ends_by = now() + submission.timeout + kGrace + kSlack;
+  order.watch.emplace(oracles_, plan_.client.submitter, now() + submission.timeout, submission.attempts_max);
   submission.execute = [this, number](const client::View& view) {
     return execute(orders_.at(number), number, view);
   };
@@ -395,15 +426,23 @@ bool ViewProgram::submit(Order order, client::Submission submission) {
     submission.on_conflict = [this, number](const Refusal& refusal) {
       Order& refused = orders_.at(number);
       check_refusal(refused, refusal);
-      refused.vetoed = choices_.one_in(4);
-      return !refused.vetoed;
+      const bool vetoes = choices_.one_in(4);
+      if (vetoes) refused.watch->vetoed();
+      return !vetoes;
     };
   }
-  submission.on_committed = [this, number](const auto& outcome) { on_committed(number, outcome); };
+  submission.on_committed = [this, number](const auto& outcome) {
+    on_committed(number, outcome);
+    linger();
+  };
   submission.on_applied = [this, number](const auto& outcome, Application how) {
     on_applied(number, outcome, how);
+    linger();
   };
-  submission.on_failed = [this, number](const auto& outcome) { on_failed(number, outcome); };
+  submission.on_failed = [this, number](const auto& outcome) {
+    on_failed(number, outcome);
+    linger();
+  };
   const View& view = views_[order.group];
   const bool expected = !view.unmounting && !client_->refusal(order.group);
   const auto taken = client_->submit(std::move(submission));
@@ -417,12 +456,12 @@ bool ViewProgram::submit(Order order, client::Submission submission) {
 
 std::optional<client::Prepared> ViewProgram::execute(Order& order, std::uint64_t number,
                                                      const client::View& view) {
-  const TxnId next = views_[order.group].next;
-  const std::optional<TxnId> applied = next.value == 0 ? std::nullopt : std::optional(next - 1);
-  if (view.applied != applied) complain("submit-view", "an execution is not based on the newest view");
-  if (order.vetoed) complain("submit-outcome", "an attempt is made that the application did not want");
-  ++order.attempts;
-  if (order.attempts > 1 && choices_.one_in(16)) return std::nullopt;
+  order.watch->executed(view, views_[order.group].next, now());
+  plan_.habits->work(now());
+  if (view.attempt > 1 && choices_.one_in(16)) {
+    order.watch->vetoed();
+    return std::nullopt;
+  }
   client::Prepared prepared;
   prepared.data = encode({plan_.self.value, memory_.lives, number, order.sort});
   const log::LockKey key = key_of(order.key);
@@ -440,6 +479,7 @@ void ViewProgram::cancel_one() {
   if (submissions_.empty()) return;
   const auto chosen =
       std::next(submissions_.begin(), static_cast<std::ptrdiff_t>(choices_.below(submissions_.size())));
+  orders_.at(chosen->first).watch->cancelled(now());
   client_->cancel(chosen->second);
 }
 
@@ -471,14 +511,16 @@ std::function<void()> ViewProgram::question() {
   questions_[number] = now() + kQuestionPatience + kSlack;
   return [this, number] {
     if (questions_.erase(number) == 0) complain("question-deadline", "a question was answered twice");
+    linger();
   };
 }
 
 void ViewProgram::ask() {
-  const GroupId group(1 + static_cast<std::uint32_t>(choices_.below(plan_.partitions)));
-  const std::uint64_t what = choices_.below(3);
+  const GroupId group = any_partition();
+  const std::uint64_t what = choices_.below(plan_.queries ? 5 : 3);
   if (what == 1) return look_up(group);
   if (what == 2) return resolve_one();
+  if (what > 2) return query(group);
   const bool linearizable = !choices_.one_in(4);
   const TxnId least = linearizable ? std::max(truth_.acknowledged[group], views_[group].next) : TxnId();
   const auto ended = question();
@@ -518,6 +560,21 @@ void ViewProgram::look_up(GroupId group) {
   });
 }
 
+void ViewProgram::query(GroupId group) {
+  const QueryCall call{group, !choices_.one_in(4), Bytes::copy_of(std::to_string(asked_))};
+  const TxnId before = oracles_.told(group);
+  const auto ended = question();
+  client_->query(group, call.question, call.linearizable, kQuestionPatience, [=, this](const auto& answer) {
+    ended();
+    if (answer) {
+      oracles_.mark("client.queried");
+      oracles_.answered(call, before, *answer);
+    } else if (answer.error().code != ErrorCode::deadline_exceeded) {
+      complain("client-refused", "a query was refused: " + answer.error().text);
+    }
+  });
+}
+
 void ViewProgram::resolve_one() {
   if (ended_.empty()) return;
   const Ended chosen = ended_[choices_.below(ended_.size())];
@@ -549,11 +606,15 @@ void ViewProgram::remount(GroupId group) {
   if (view.unmounting) return;
   view.unmounting = true;
   oracles_.mark("client.unmounted");
+  for (auto& [number, order] : orders_) {
+    if (order.group == group) order.watch->cancelled(now());
+  }
   client_->unmount(group, [this, group] {
     for (const auto& [number, order] : orders_) {
       if (order.group == group) complain("submit-outcome", "a partition is gone before its submissions");
     }
     if (!closing_) mount(group);
+    linger();
   });
 }
 
@@ -620,10 +681,11 @@ void ViewProgram::end_canary(bool has_succeeded) {
 
 // ---- what it is told ----------------------------------------------------------------------------------------------
 
-void ViewProgram::check_in_time(const char* oracle, io::Instant ends_by) {
-  // A deadline that passed while the process stood still is met with when it goes on.
-  if (now() > std::max(ends_by, plan_.woke_at() + kGrace + kSlack)) {
-    complain(oracle, "something ends " + std::to_string((now() - ends_by).ns) + " ns after it had to");
+void ViewProgram::check_questions() {
+  for (const auto& [number, ends_by] : questions_) {
+    // A deadline that passed while the process stood still is met with when it goes on.
+    if (now() > std::max(ends_by, plan_.woke_at() + kGrace + kSlack))
+      complain("question-deadline", "a question ends after it had to");
   }
 }
 
@@ -642,7 +704,7 @@ void ViewProgram::on_committed(std::uint64_t number, const client::SubmitOutcome
     return complain("submit-outcome", "a submission ended twice");
   }
   Order& order = found->second;
-  check_in_time("submit-deadline", order.ends_by);
+  order.watch->ended(outcome, now(), plan_.woke_at());
   order.committed = outcome;
   oracles_.acknowledged(order.group, outcome.session, {outcome.sequence, 1, outcome.id, outcome.time});
   TxnId& end = truth_.acknowledged[order.group];
@@ -678,10 +740,10 @@ void ViewProgram::on_failed(std::uint64_t number, const client::SubmitOutcome& o
   if (found == orders_.end() || found->second.committed) {
     return complain("submit-outcome", "a submission ended twice");
   }
-  const Order& order = found->second;
-  check_in_time("submit-deadline", order.ends_by);
+  Order& order = found->second;
+  order.watch->ended(outcome, now(), plan_.woke_at());
   const bool refused = outcome.kind == Kind::conflict || outcome.kind == Kind::stale;
-  if (refused && outcome.refused == order.attempts) check_refusal(order, *outcome.refusal);
+  if (refused && outcome.refused == outcome.attempts) check_refusal(order, *outcome.refusal);
   if (outcome.kind == Kind::failed)
     complain("client-refused", "a submit was refused: " + outcome.error->text);
   // It was told that this request never commits.

@@ -2,11 +2,11 @@
 // keys, poison transactions in every log, questions, flushes and clean ends. Between it and its ports stands a garbler: some
 // answers come twice, or as something else, or not at all.
 //
-// What is demanded of the client, besides what the log's and the locks' oracles know:
+// What is demanded of the client, besides what the log's and the locks' oracles know, and submit_watch.h:
 //   view-order      a view is applied to in order of id, each transaction once, from where it was mounted
 //   view-poison     nothing is applied past a poison transaction that was not skipped; failures are counted
 //   submit-outcome  each submission ends once, and as it says: what is told as applied is in the view, and is its own
-//   submit-deadline and question-deadline   everything ends in time
+//   question-deadline   questions and flushes end in time
 //   flush           it waits for all that was before it, and is late only after its timeout
 //   high-water      a linearizable one is not below what anybody was told before
 //   lookup          it finds what is committed, and nothing else
@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "harness/simulation/oracles.h"
+#include "harness/simulation/workloads/callback_habits.h"
 #include "harness/simulation/workloads/canary.h"
 #include "harness/simulation/workloads/operation_count.h"
 #include "node/client/client.h"
@@ -47,17 +48,18 @@ struct ViewPlan {
   const io::ParcelCodec* call_codec = nullptr;
   std::vector<NodeId> nodes;
   NodeId self;
-  Canary* canary = nullptr;      // outlives the client
-  std::uint32_t partitions = 1;  // groups 1, 2, …
+  Canary* canary = nullptr;          // outlives the client
+  CallbackHabits* habits = nullptr;  // likewise
+  std::uint32_t partitions = 1;      // groups 1, 2, …
   std::uint32_t operations = 0;
   std::uint32_t outstanding = 4;
+  bool queries = false;    // the partitions have state machines
   bool durable = false;    // its views survive a crash; else they begin anew
   bool troubled = true;    // garbled answers, hardly any time, cancellations, poison
   bool is_gentle = false;  // no rare branch makes it, or a node, waste time
   io::Duration think_mean = io::milliseconds(30);
-  client::ClientOptions client{};  // how calls are made; the rest is filled in
-  // Until then it stood still, by its own clock, and could not be in time (sim::World::woke_at).
-  std::function<io::Instant()> woke_at = [] { return io::Instant(); };
+  client::ClientOptions client{};        // how calls are made; the rest is filled in
+  std::function<io::Instant()> woke_at;  // as in SubmitWatch::ended
 };
 
 [[nodiscard]] std::unique_ptr<io::Host> make_view_client(io::Ports& ports, const ViewPlan& plan,
