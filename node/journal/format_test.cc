@@ -186,7 +186,7 @@ TEST(Format, PageContentsAreChecked) {
   for (std::size_t size = 0; size < manifest.size(); ++size) {
     EXPECT_FALSE(decode_manifests(std::span(manifest).first(size)).has_value()) << size;
   }
-  manifest[4] = std::byte{1};
+  manifest[7] = std::byte{1};  // more groups than there can be
   EXPECT_FALSE(decode_manifests(manifest).has_value());
   std::vector<std::byte> states = encode_hard_states({{GroupId(1), {}}, {GroupId(2), {}}});
   ASSERT_TRUE(decode_hard_states(states).has_value());

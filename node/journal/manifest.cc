@@ -16,9 +16,14 @@ static_assert(kManifestHeadBytes + kEntryHeadBytes + kBaseTermBytes + raft::kCon
               kPageContentMax);
 static_assert(raft::kConfigurationBytesMax <= kInlineBytesMax);
 
-std::vector<std::byte> join(const std::vector<Bytes>& entries) {
+std::uint32_t groups_min_of(std::span<const std::byte> content) {
+  return io::load<std::uint32_t>(content.data() + 4);
+}
+
+std::vector<std::byte> join(const std::vector<Bytes>& entries, std::uint32_t groups_min) {
   std::vector<std::byte> content(kManifestHeadBytes);
   io::store(content.data(), static_cast<std::uint32_t>(entries.size()));
+  io::store(content.data() + 4, groups_min);
   for (const Bytes& entry : entries) content.insert(content.end(), entry.data(), entry.data() + entry.size());
   return content;
 }
@@ -44,7 +49,7 @@ Bytes encode_manifest_entry(const StoredManifest& stored) {
 std::optional<std::vector<StoredManifest>> decode_manifests(std::span<const std::byte> content) {
   if (content.size() < kManifestHeadBytes) return std::nullopt;
   const auto count = io::load<std::uint32_t>(content.data());
-  if (io::load<std::uint32_t>(content.data() + 4) != 0) return std::nullopt;
+  if (groups_min_of(content) > kGroupsMax) return std::nullopt;
   content = content.subspan(kManifestHeadBytes);
   std::vector<StoredManifest> entries;
   GroupId before(0);
@@ -103,6 +108,7 @@ void Manifest::read_pages() {
       return table_.refuse({RecoveryError::Code::inconsistent,
                             "manifest: page " + std::to_string(page) + " makes no sense; " + kMakeAnew});
     }
+    groups_min_ = std::max(groups_min_, groups_min_of(table_.content(page)));
     for (StoredManifest& stored : *entries) {
       const GroupId group = stored.group.group;
       revision_ = std::max(revision_, stored.revision);
@@ -117,7 +123,18 @@ void Manifest::read_pages() {
       groups_[group] = std::move(stored.group);
     }
   }
+  begin_round();  // all that was read is durable: of two copies the older can go
+  if (groups_in_round_ < groups_min_) {
+    return table_.refuse(
+        {RecoveryError::Code::inconsistent,
+         "manifest: partition " + std::to_string(groups_in_round_) + " is missing; " + kMakeAnew});
+  }
   read_ = true;
+}
+
+void Manifest::begin_round() {
+  moved_in_round_ = std::exchange(moved_, {});
+  while (groups_.contains(GroupId(groups_in_round_ + 1))) ++groups_in_round_;
 }
 
 // Puts a group into a page if it fits there beside the others.
@@ -143,7 +160,7 @@ bool Manifest::move_to(std::size_t page, GroupId group, const Stored& stored) {
 void Manifest::put(std::size_t page) {
   std::vector<Bytes> entries;
   for (const auto& [group, entry] : pages_[page]) entries.push_back(entry.encoded);
-  table_.put(page, join(entries));
+  table_.put(page, join(entries, groups_min_));
 }
 
 std::uint64_t Manifest::update(const GroupManifest& group) {
@@ -167,20 +184,16 @@ void Manifest::pump(node::DiskQueue& out) {
   if (!read_ || full_) return;
   if (!table_.pump(out)) return;
   in_round_ = revision_;
-  moved_in_round_ = std::move(moved_);
-  moved_.clear();
+  begin_round();
 }
 
 void Manifest::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   table_.on_disk(result, out);
-  if (!read_ && table_.recovered() && !table_.error()) {
-    read_pages();
-    moved_in_round_ = std::move(moved_);  // both copies are durable: the older can go
-    moved_.clear();
-  }
+  if (!read_ && table_.recovered() && !table_.error()) read_pages();
   if (!read_ || failed() || table_.round_running()) return;
   saved_ = in_round_;
   for (const auto& [page, group] : moved_in_round_) {
+    groups_min_ = groups_in_round_;
     pages_[page].erase(group);
     put(page);
   }

@@ -140,6 +140,7 @@ class Manifest {
   };
   using Entries = std::map<GroupId, Stored>;
   void read_pages();
+  void begin_round();
   bool place(std::size_t page, GroupId group, const Stored& stored);
   bool move_to(std::size_t page, GroupId group, const Stored& stored);
   void put(std::size_t page);
@@ -153,6 +154,10 @@ class Manifest {
   // A group that outgrew its page is removed from the old one only when it is durable in the new one.
   std::vector<std::pair<std::size_t, GroupId>> moved_;
   std::vector<std::pair<std::size_t, GroupId>> moved_in_round_;
+  // A sync that lies may keep the second step of a move and lose the first. So pages say that the groups from 1 up to this one were
+  // durable when one last left a page.
+  std::uint32_t groups_min_ = 0;
+  std::uint32_t groups_in_round_ = 0;
   std::uint64_t revision_ = 0;
   std::uint64_t in_round_ = 0;
   std::uint64_t saved_ = 0;

@@ -607,6 +607,27 @@ TEST(Manifest, EveryCrashKeepsEveryGroup) {
   }
 }
 
+// Could the last group vanish unnoticed, when a sync lies about the page that it has moved to?
+TEST(Manifest, HalfAMoveIsRefused) {
+  std::vector<GroupManifest> groups;
+  for (std::uint32_t i = 1; i <= 60; ++i) groups.push_back(group(i, 0));
+  TestDisk::Image before = formatted(small_options(), groups);
+  TestDisk disk(before);
+  node::DiskQueue queue;
+  const auto manifest = open_manifest(disk, queue, 1);
+  manifest->update(group(60, 42, 60));
+  manifest->pump(queue);
+  run_to_end(*manifest, disk, queue);
+  TestDisk::Image after = disk.image();
+  auto& sectors = after.at("manifest").sectors;
+  std::erase_if(sectors, [](const auto& sector) { return sector.first % 2 == 1; });  // page 1
+  sectors.merge(before.at("manifest").sectors);
+  TestDisk lied(after);
+  const auto error = open_manifest(lied, queue, 2)->error();
+  ASSERT_TRUE(error.has_value());
+  EXPECT_TRUE(error->text.contains("partition 59 is missing")) << error->text;
+}
+
 // Entries grow when their logs begin later. Could a page that is full of short ones lose one of them then, or its term?
 TEST(Manifest, AFullPageMakesRoomForBaseTerms) {
   constexpr std::uint32_t kGroups = 60;
