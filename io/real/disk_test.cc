@@ -174,32 +174,39 @@ TEST(RealDisk, ALargeCreateDoesNotBlockTheLoop) {
 }
 
 // On a device that is busy with writes alone, small pieces of zeros would never be done, and the journal would stand still for
-// want of its next file.
+// want of its next file. What is judged is the share that they ask for: what the device makes of it differs from day to day.
 TEST(RealDisk, ZerosKeepUpWithTheWritesBesideThem) {
-  std::uint64_t largest = 0;
+  constexpr std::uint64_t kWrite = 1u << 20;
+  constexpr std::uint64_t kFile = 64 * kWrite;
+  std::uint64_t started = 0;  // bytes of writes
   std::optional<std::uint64_t>
-      before;  // written when it was seen that the zeros fall behind: a file may be long in being made
+      before;             // of those, done when the first zeros were: a file may be long in being made
+  std::uint64_t due = 0;  // of the next piece of zeros
+  std::uint64_t largest = 0;
   RealWorld world(DiskEngineKind::automatic);
   world.tamper([&](const Transfer& transfer) {
-    const bool fills = transfer.kind == Transfer::Kind::write && transfer.part_count > 1;
-    if (fills) largest = std::max(largest, static_cast<std::uint64_t>(transfer.result));
-    if (fills && !before) before = world.real().counters().written_bytes;
+    if (started == 0 || transfer.parts[0].iov_len != DiskOptions().zero_chunk_bytes) return transfer.result;
+    const auto piece = static_cast<std::uint64_t>(transfer.result);
+    EXPECT_GE(piece, due) << "at " << transfer.offset;
+    const std::uint64_t zeros = transfer.offset + piece;
+    const std::uint64_t written = world.real().counters().written_bytes;
+    before = before.value_or(written);
+    due = zeros < written - *before ? std::min({started - written, 4 * kWrite, kFile - zeros}) : 0;
+    largest = std::max(largest, piece);
     return transfer.result;
   });
   world.reopen();
   Script script(world);
-  constexpr std::uint64_t kWrite = 1u << 20;
   ASSERT_EQ(script.run(Script::create(io::FileId(1), "busy", 8 * kWrite)).status, io::DiskStatus::ok);
-  const io::DiskOpId create = script.start(Script::create(io::FileId(2), "next", 64 * kWrite));
+  const io::DiskOpId create = script.start(Script::create(io::FileId(2), "next", kFile));
   std::deque<io::DiskOpId> writes;
   for (std::uint64_t i = 0; world.real().counters().creates < 2; ++i) {
     writes.push_back(script.start(
         Script::write(io::FileId(1), i % 8 * kWrite, {Script::pattern(i, kWrite / io::kSectorBytes)})));
+    started += kWrite;
     if (writes.size() < 8) continue;
     ASSERT_EQ(script.wait(writes.front()).status, io::DiskStatus::ok);
     writes.pop_front();
-    const std::uint64_t written = world.real().counters().written_bytes;
-    ASSERT_LT(written - before.value_or(written), 128 * kWrite) << "the file is not there yet";
   }
   for (const io::DiskOpId write : writes) EXPECT_EQ(script.wait(write).status, io::DiskStatus::ok);
   EXPECT_EQ(script.wait(create).status, io::DiskStatus::ok);
