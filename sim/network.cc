@@ -328,6 +328,10 @@ void Network::stream(std::uint32_t from, std::uint32_t to, std::uint64_t epoch, 
   world_.after(kFlush, [this, from, to, epoch] { flush(from, to, epoch); });
 }
 
+bool Network::is_piece(const Event& event) {
+  return event.kind == EventKind::message && (event.flags & kPiece) != 0;
+}
+
 void Network::send_piece(std::uint32_t from, std::uint32_t to, Stream& used, std::size_t bytes) {
   const std::span<const std::byte> piece = std::span(used.unsent).first(bytes);
   const EventSlot slot = world_.queue_.make();
@@ -534,7 +538,7 @@ bool Network::deliver(EventSlot slot, bool* kept) {
     if (*kept) return false;
     discard(event);
     if (swallowed_by_cut(event.peer, event.machine)) {
-      if ((event.flags & kPiece) != 0) lose_stream(event);
+      if (is_piece(event)) lose_stream(event);
       return false;
     }
   }
@@ -568,7 +572,7 @@ bool Network::deliver_message(Event& event) {
     if (heard != event.a) return false;
   }
   if (!world_.up(to) || world_.life_at(to) != event.life) return false;
-  if ((event.flags & kPiece) != 0) [[unlikely]]
+  if (is_piece(event)) [[unlikely]]
     return deliver_piece(event);
   ++counters_.delivered;
   World::Machine& machine = world_.at_index(to);

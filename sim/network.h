@@ -123,6 +123,7 @@ class Network {
 
   const NetworkCounters& counters() const { return counters_; }
   [[nodiscard]] LinkState state_of(std::uint32_t from, std::uint32_t to) const;
+  [[nodiscard]] static bool is_piece(const Event& event);  // of net.stream
   std::size_t open_calls(std::uint32_t machine) const { return machines_[machine].made.size(); }
   void set_options(const NetworkOptions& options) { options_ = options; }
   const NetworkOptions& options() const { return options_; }

@@ -408,6 +408,7 @@ std::vector<World::UnderWay> World::under_way(io::NodeId to) const {
     if (event.kind == EventKind::wake && event.a != receiver.wake_ticket) return;
     const bool travels = !boot && event.kind != EventKind::wake && event.kind != EventKind::disk;
     found.push_back({time, event.kind, travels ? id_of(event.peer) : io::NodeId(), event.parcel, {}});
+    found.back().is_piece = Network::is_piece(event);
     if (event.kind == EventKind::disk)
       found.back().request = receiver.disk.describe_pending(static_cast<std::uint32_t>(event.a));
   });

@@ -190,9 +190,10 @@ class World {
   struct UnderWay {
     io::Instant time;
     EventKind kind{};
-    io::NodeId peer;      // of what came over the network; else 0
-    io::Parcel parcel;    // likewise
-    std::string request;  // of its disk, in words
+    io::NodeId peer;        // of what came over the network; else 0
+    io::Parcel parcel;      // likewise
+    std::string request;    // of its disk, in words
+    bool is_piece = false;  // the parcel is none that was sent, but bytes that net.stream has cut from such
   };
   [[nodiscard]] std::vector<UnderWay> under_way(io::NodeId to) const;
   io::Instant next_time() const { return queue_.next_time(); }  // of what is queued; kNever: nothing

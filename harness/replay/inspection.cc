@@ -160,8 +160,11 @@ std::string line_of(const sim::World::UnderWay& coming, bool rpc) {
   if (coming.kind == sim::EventKind::disk) return line + " " + coming.request;
   if (coming.peer.value != 0) line += " from " + name_of(coming.peer);
   const io::Parcel& parcel = coming.parcel;
-  const std::string words =
-      rpc && parcel.is<io::Bytes>() ? describe_segment(parcel.get<io::Bytes>().span()) : describe(parcel);
+  if (coming.is_piece)
+    return line + ": a piece of " + std::to_string(parcel.get<io::Bytes>().size()) + " bytes";
+  // Calls of mischief go past the adapters, and may be any bytes.
+  const bool is_segment = rpc && coming.kind == sim::EventKind::message && parcel.is<io::Bytes>();
+  const std::string words = is_segment ? describe_segment(parcel.get<io::Bytes>().span()) : describe(parcel);
   return words.empty() ? line : line + ": " + words;
 }
 

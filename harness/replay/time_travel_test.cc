@@ -162,6 +162,30 @@ TEST(Inspect, TellsOfTheStreamsOfRpc) {
     EXPECT_TRUE(states.contains(words)) << words;
 }
 
+// Other bytes could be read as segments of RPC: long ones would be told wrong, and short ones end the program.
+TEST(Inspect, TellsOtherBytesFromSegmentsOfRpc) {
+  SimulationOptions options = harsh_appends(1);
+  options.nodes = 1;
+  options.wire = Wire::rpc;
+  options.faults = {sim::FaultKind::net_stream};
+  Simulation simulation(options);
+  std::string state;
+  simulation.between_events([&] {
+    sim::World& world = simulation.world();
+    if (!world.running(NodeId(1)) || !world.running(NodeId(kFirstClient))) return true;
+    const std::uint32_t from = world.index_of(NodeId(kFirstClient)), to = world.index_of(NodeId(1));
+    const io::Parcel byte = io::parcel_of(Bytes::copy_of("x"));
+    world.network().call(from, to, io::CallId(1), byte);
+    world.network().faults(from, to).stream = true;
+    world.network().send(from, to, byte);
+    state = inspect(simulation, NodeId(1));
+    return false;
+  });
+  (void)simulation.run();
+  EXPECT_TRUE(state.contains(" call from client 101\n")) << state;
+  EXPECT_TRUE(state.contains(" message from client 101: a piece of ")) << state;
+}
+
 // Over RPC the world sees bytes alone, and nobody would seem to wait for anything; or what has arrived would be listed for ever.
 TEST(Inspect, TellsWhatIsSaidOverRpc) {
   SimulationOptions options = harsh_appends(1);
