@@ -6,12 +6,15 @@ find_package(nlohmann_json REQUIRED)
 # What a node's disk holds before its first start.
 add_library(reel_provision STATIC disk/provision.cc)
 target_link_libraries(reel_provision PUBLIC reel_journal)
-# What backup and restore do with a cluster, real or simulated.
+# What backup and restore do with a cluster and with files, real or simulated.
 add_library(reel_blocking_calls STATIC process/blocking_calls.cc)
 target_link_libraries(reel_blocking_calls PUBLIC reel_client reel_refusal reel_wire)
-add_library(reel_backup_calls STATIC backup/marks.cc backup/new_entries.cc backup/one_moment.cc backup/partition_restore.cc
-                                     backup/questions.cc)
-target_link_libraries(reel_backup_calls PUBLIC reel_blocking_calls)
+add_library(reel_sealed_files STATIC disk/sealed_files.cc disk/sealed_repair.cc)
+target_link_libraries(reel_sealed_files PUBLIC reel_segments reel_refusal)
+add_library(reel_backup STATIC backup/directory.cc backup/lock.cc backup/marks.cc backup/new_entries.cc backup/one_moment.cc
+            backup/partition_copy.cc backup/partition_restore.cc backup/questions.cc backup/reader.cc backup/restorable.cc
+            backup/run.cc backup/writer.cc)
+target_link_libraries(reel_backup PUBLIC reel_blocking_calls reel_sealed_files reel_node PRIVATE fmt::fmt nlohmann_json::nlohmann_json)
 # One run, whatever is done to it, and what is told of it: everything that needs no real world.
 add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulation/workloads/bank_operation.cc
             simulation/byte_streams.cc process/child_process.cc simulation/workloads/client_history.cc simulation/cuts.cc
@@ -32,9 +35,10 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/service_watch.cc simulation/state_contents.cc simulation/leadership_watch.cc
             simulation/simulation_canaries.cc simulation/caller_watch.cc simulation/coordinator_watch.cc
             simulation/workloads/callback_habits.cc simulation/workloads/submit_watch.cc
-            simulation/workloads/submitting_program.cc)
+            simulation/workloads/submitting_program.cc simulation/workloads/backup_watch.cc simulation/simulated_files.cc
+            simulation/workloads/backup_store.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
-                      PRIVATE reel_backup_calls reel_refusal reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
+                      PRIVATE reel_backup reel_refusal reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.
 set(source_digest ${CMAKE_CURRENT_BINARY_DIR}/source_digest.cc)
 add_custom_target(reel_source_digest BYPRODUCTS ${source_digest} COMMENT "Taking the digest of the sources" VERBATIM
@@ -45,7 +49,8 @@ add_library(reel_campaign STATIC campaign/campaign.cc campaign/campaign_file.cc 
                                  campaign/determinism.cc campaign/run_record.cc campaign/search.cc campaign/workers.cc
                                  ${source_digest})
 target_link_libraries(reel_campaign PUBLIC reel_simulation PRIVATE fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
-add_library(reel_refusal STATIC process/durable_file.cc process/interruption.cc process/progress.cc process/refusal.cc)
+add_library(reel_refusal STATIC process/durable_file.cc process/interruption.cc process/progress.cc process/real_files.cc
+            process/refusal.cc)
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
                                             command/simulation_flags.cc command/trace.cc command/output_file.cc
@@ -68,6 +73,7 @@ reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads
 reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)
 reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc BRUTE_FORCE LIBS reel_messages)
 reel_test(harness_new_entries_test backup/new_entries_test.cc LIBS reel_simulation)
+reel_test(harness_files_test backup/directory_test.cc conformance/files_test.cc LIBS reel_simulation)
 reel_test(simulated_ports_test conformance/disk_conformance_test.cc conformance/port_contract.cc
                                conformance/simulated_ports_test.cc LIBS reel_sim reel_wire)
 # For users' own tests.
@@ -104,7 +110,7 @@ if(REEL_REAL)
                                 bench/floor_node.cc bench/histogram.cc bench/history_workload.cc bench/interval.cc
                                 bench/journal_bodies.cc bench/load.cc bench/local_cluster.cc bench/machine.cc bench/mend_client.cc
                                 bench/open_load.cc bench/process.cc bench/session_load.cc bench/sim_costs.cc bench/stretch.cc)
-  target_link_libraries(reel_bench PUBLIC reel_real_programs reel_history PRIVATE reel_sealed_files)
+  target_link_libraries(reel_bench PUBLIC reel_real_programs reel_history PRIVATE reel_journal_files)
   add_executable(reel main.cc command/admin.cc command/admin_backup.cc command/admin_group.cc command/admin_partition.cc
                  command/admin_restore.cc command/admin_retention.cc command/append.cc command/bench.cc
                  command/bench_catch_up.cc command/bench_check.cc command/bench_contention.cc command/bench_feed.cc
@@ -120,17 +126,14 @@ if(REEL_REAL)
   target_compile_definitions(integrity_benchmark PRIVATE REEL_CHECKSUM_SYMBOL="${checksum_symbol}")
   target_link_options(integrity_benchmark PRIVATE LINKER:--wrap=${checksum_symbol} LINKER:--wrap=io_uring_submit)
   target_link_libraries(integrity_benchmark PRIVATE reel_allocator reel_serving reel_bench nlohmann_json::nlohmann_json)
-  add_library(reel_sealed_files STATIC disk/journal_files.cc disk/lost_entries.cc disk/sealed_files.cc disk/sealed_repair.cc
-                                       disk/stored_transactions.cc)
-  target_link_libraries(reel_sealed_files PUBLIC reel_segments reel_real_node)
+  add_library(reel_journal_files STATIC disk/journal_files.cc disk/lost_entries.cc disk/stored_transactions.cc)
+  target_link_libraries(reel_journal_files PUBLIC reel_sealed_files reel_real_node)
   # Nodes in programs of their own; the public header is below serving/reel.
   add_library(reel_serving STATIC serving/readmission.cc serving/serve_node.cc serving/node.cc)
   target_include_directories(reel_serving PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/serving>
                                                  $<INSTALL_INTERFACE:include/reel-node>)
-  target_link_libraries(reel_serving PUBLIC reel_sealed_files PRIVATE fmt::fmt)
+  target_link_libraries(reel_serving PUBLIC reel_journal_files PRIVATE fmt::fmt)
   include(client/install.cmake)
-  add_library(reel_backup STATIC backup/directory.cc backup/partition_copy.cc backup/reader.cc backup/writer.cc)
-  target_link_libraries(reel_backup PUBLIC reel_backup_calls reel_sealed_files reel_real_programs PRIVATE nlohmann_json::nlohmann_json)
   add_library(reel_submission_line STATIC command/submission_line.cc)
   target_link_libraries(reel_submission_line PUBLIC reel_log reel_refusal PRIVATE nlohmann_json::nlohmann_json)
   reel_test(harness_real_test backup/late_beginning_test.cc bench/histogram_test.cc client/client_test.cc

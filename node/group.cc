@@ -530,13 +530,16 @@ bool Group::pump(Context& context) {
   if (!restoring_.empty()) any |= propose_restored(context);
   watch_disk(context);
   if (core_.role() == Role::leader) any |= propose(context);
-  const bool looks_for_bodies = bodies || fetch_at_ <= context.now.monotonic;
+  // A damaged body that has left the log never arrives: who waits for it reads history now.
+  const bool faults_are_gone = fetch_at_ != io::kNever && core_.faults().empty();
+  const bool looks_for_bodies = bodies || faults_are_gone || fetch_at_ <= context.now.monotonic;
   if (core_.faults().empty()) {
     fetch_at_ = io::kNever;
   } else {
     any |= ask_for_bodies(context);
     look_for_loss(context);
   }
+  if (faults_are_gone && !bodies) any |= retry_sends(context);
   if (advanced || looks_for_bodies || feed_deadline_ <= context.now.monotonic) wake_feeds();
   if (feeds_due_ > 0) any |= answer_feeds(context);
   if (looks_for_bodies && !lookups_.empty()) any |= answer_lookups(context);

@@ -165,6 +165,34 @@ TEST_F(Mending, WhatTheLogHoldsComesFromThere) {
   expect_whole();
 }
 
+// Could a reader go on waiting for its repair, though history has it?
+TEST(ADamagedBody, ThatLeavesTheLogIsWaitedForNoLonger) {
+  NodeOptions options = pair_options();
+  options.group.cache_bytes = options.group.read_cache_bytes = 1024;
+  options.scrubber.pause = io::seconds(3600);
+  Pair pair(options);
+  for (int i = 0; i < 400 && pair.files(pair.one, FileKind::segment).empty(); ++i) pair.append();
+  for (int i = 0; i < 5; ++i) pair.append();
+  pair.cut = true;
+  const Group& group = *pair.one.node.group(kGroup);
+  ASSERT_EQ(group.state().first_id(), TxnId());
+  for (const auto& [name, file] : pair.one.disk.image()) {
+    for (const auto& [sector, content] : file.sectors) {
+      if (journal::sequence_of(name) != 0 && content.text().contains(std::string(300, 'a')))
+        pair.one.disk.damage(name, sector, Bytes::copy_of(std::string(io::kSectorBytes, 'z')));
+    }
+  }
+  const std::size_t other_calls = group.footprint().calls;
+  pair.order(pair.one, TransactionCall{kGroup, TxnId()});
+  ASSERT_TRUE(pair.until([&] { return !group.core().faults().empty(); })) << pair.halted;
+  pair.save_now(pair.one);
+  ASSERT_TRUE(pair.until([&] { return group.core().faults().empty(); })) << pair.halted;
+  ASSERT_EQ(pair.one.marks["group.repair_is_overdue"], 0);
+  const io::Instant due = pair.time() + io::milliseconds(10);
+  ASSERT_TRUE(pair.until([&] { return pair.time() > due; })) << pair.halted;
+  EXPECT_EQ(group.footprint().calls, other_calls);
+}
+
 // Each leader begins with one. Could a partition stop for good because no copy is left of nothing?
 TEST(AnEmptyEntry, IsRepairedFromItsIdentity) {
   Pair pair;

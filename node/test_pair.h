@@ -103,8 +103,9 @@ class Pair {
   }
   // As an operator; likewise.
   void order(Replica& replica, const ClientCall& call) {
-    step(replica, Request{io::CallId(--orders_), io::Rights::admin, test_parcel(call)});
+    step(replica, Request{io::CallId(--orders_), io::Rights::admin | io::Rights::read, test_parcel(call)});
   }
+  void save_now(Replica& replica) { step(replica, SaveNow{}); }
   void append() {
     ask(leader());
     for (int i = 0; i < 30; ++i) go_on();

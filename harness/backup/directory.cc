@@ -1,15 +1,8 @@
 #include "harness/backup/directory.h"
 
-#include <fcntl.h>
-#include <sys/file.h>
-#include <sys/uio.h>
-#include <unistd.h>
+#include <fmt/core.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
-#include <filesystem>
-#include <fstream>
 #include <nlohmann/json.hpp>
 #include <span>
 
@@ -28,13 +21,17 @@ using segments::Position;
 constexpr std::uintmax_t kManifestBytesMax = 256u << 20;
 constexpr int kFormat = 2;
 constexpr int kFormatWithoutCut = 1;  // each partition from its first transaction on
+constexpr const char* kUnreadAdvice =
+    "check its permissions and the device, and try again; only if it is lost for good, take it away and run "
+    "`reel admin backup`";
 
 ordered_json json_of(const BackupManifest& manifest) {
   ordered_json copied = ordered_json::array();
   for (const auto& [partition, range] : manifest.copied) {
     copied.push_back({{"partition", partition},
                       {"first_transaction", range.first.value},
-                      {"next_transaction", range.next.value}});
+                      {"next_transaction", range.next.value},
+                      {"last_entry", range.last_entry.value}});
   }
   ordered_json readers = ordered_json::array();
   for (const ReaderMark& reader : manifest.readers) {
@@ -45,6 +42,13 @@ ordered_json json_of(const BackupManifest& manifest) {
       {"format", kFormat},  {"cluster", manifest.cluster},         {"partitions", manifest.partitions},
       {"copied", copied},   {"one_moment", manifest.one_moment},   {"suspect", manifest.suspect},
       {"readers", readers}, {"forced_at_s", manifest.forced_at_s}, {"opened_max", manifest.opened_max.value}};
+}
+
+// Of all its other fields, known or not, without white space.
+std::string checksum_of(ordered_json json) {
+  json.erase("checksum");
+  const std::string text = json.dump();
+  return fmt::format("{:016x}", io::digest64(std::as_bytes(std::span(text))));
 }
 
 // Of anything that claims to be one.
@@ -62,8 +66,11 @@ std::optional<BackupManifest> manifest_from(const ordered_json& json) {
     for (const ordered_json& one : json.at("copied")) {
       const auto partition = one.at("partition").get<std::uint32_t>();
       const CopiedRange range{TxnId(one.value("first_transaction", std::uint64_t{0})),
-                              TxnId(one.at("next_transaction").get<std::uint64_t>())};
+                              TxnId(one.at("next_transaction").get<std::uint64_t>()),
+                              Index(one.value("last_entry", std::uint64_t{0}))};
       sound = sound && known(partition) && range.first <= range.next;
+      // They came together, and a name may rot, too.
+      sound = sound && one.contains("last_entry") == json.contains("checksum");
       manifest.copied[partition] = range;
     }
     for (const ordered_json& one : json.at("readers")) {
@@ -80,20 +87,23 @@ std::optional<BackupManifest> manifest_from(const ordered_json& json) {
   }
 }
 
-std::expected<std::optional<BackupManifest>, std::string> read_manifest(
-    const std::filesystem::path& directory) {
-  const std::filesystem::path path = directory / kBackupManifest;
-  std::error_code error;
-  if (!std::filesystem::exists(path, error)) return std::nullopt;
+std::expected<std::optional<BackupManifest>, std::string> read_manifest(Files& files) {
+  const std::string path = files.path_of(kBackupManifest);
+  const auto file = files.open(kBackupManifest, Files::Access::read);
+  if (is_absent(file)) return std::nullopt;
   const std::string damaged =
-      path.string() + " is damaged: remove it, and run `reel admin backup` into the directory again";
-  if (std::filesystem::file_size(path, error) > kManifestBytesMax || error) return std::unexpected(damaged);
-  std::ifstream in(path, std::ios::binary);
-  const ordered_json json = parse_shallow_json(std::string(std::istreambuf_iterator<char>(in), {}));
+      path + " is damaged: remove it, and run `reel admin backup` into the directory again";
+  if (!file) return std::unexpected(cannot_be(path, "opened", file.error()) + ": " + kUnreadAdvice);
+  if ((*file)->size() > kManifestBytesMax) return std::unexpected(damaged);
+  const auto text = (*file)->read(0, (*file)->size());
+  if (!text) return std::unexpected(path + " cannot be read: " + kUnreadAdvice);
+  const ordered_json json = parse_shallow_json(std::string(text->text()));
   if (!json.is_object()) return std::unexpected(damaged);
+  if (json.contains("checksum") && json["checksum"] != checksum_of(json)) return std::unexpected(damaged);
   const ordered_json format = json.value("format", ordered_json());
   if (format != kFormat && format != kFormatWithoutCut) {
-    return std::unexpected(path.string() + " is of another version: use the `reel` that made it");
+    if (!json.contains("checksum")) return std::unexpected(damaged);  // later versions have one
+    return std::unexpected(path + " is of another version: use the `reel` that made it");
   }
   auto manifest = manifest_from(json);
   if (!manifest) return std::unexpected(damaged);
@@ -110,13 +120,14 @@ void look_for_missing(BackupDirectory& backup) {
     if (told) return;
     backup.findings.push_back({file, std::nullopt, kNoSuchFile, group, FileKind::segment, name.index, last});
   };
-  for (const auto& [group, files] : backup.segments) {
+  for (const auto& [group, segments] : backup.segments) {
     for (const BackupDirectory::Gap& gap : backup.gaps(group)) add(group, gap.begin, gap.end.entry.index);
   }
   if (!backup.manifest) return;
   for (const auto& [partition, range] : backup.manifest->copied) {
     const GroupId group(partition + 1);
-    if (backup.end(group).next_id < range.next) add(group, backup.end(group), Index());
+    const Position end = backup.end(group);
+    if (end.next_id < range.next || end.entry.index < range.last_entry) add(group, end, Index());
   }
 }
 
@@ -124,15 +135,17 @@ bool is_unfinished(const std::string& name) {
   return name == std::string(kBackupManifest) + kUnfinished || segments::successor_from(name);
 }
 
-// With those above it, so that a loss of power takes none of them. What cannot be made shows when it is opened.
-std::expected<void, std::string> make_durably(const std::filesystem::path& directory) {
-  std::error_code error;
-  std::filesystem::path made;
-  for (const std::filesystem::path& part : directory) {
-    const std::string parent = made.empty() ? "." : made.string();
-    made /= part;
-    if (!std::filesystem::create_directory(made, error)) continue;
-    if (auto synced = sync_directory(parent); !synced) return synced;
+std::expected<void, std::string> remove_unfinished(Files& files) {
+  const auto names = files.list();
+  if (!names) return std::unexpected(files.path() + ": " + names.error().message());
+  const auto belongs = [](const std::string& name) {
+    return name == kBackupManifest || segments::name_from(name) || is_unfinished(name);
+  };
+  if (!std::ranges::all_of(*names, belongs))
+    return std::unexpected(files.path() +
+                           " holds something else: give a directory that is empty, or a backup");
+  for (const std::string& name : *names) {
+    if (is_unfinished(name)) std::ignore = files.remove(name);  // it only takes room
   }
   return {};
 }
@@ -144,10 +157,14 @@ Position BackupDirectory::end(GroupId group) const {
   return it == segments.end() ? Position{} : it->second.back().seal.summary.end;
 }
 
+std::optional<CopiedRange> BackupDirectory::promised(GroupId group) const {
+  if (!manifest || !manifest->copied.contains(group.value - 1)) return std::nullopt;
+  return manifest->copied.at(group.value - 1);
+}
+
 TxnId BackupDirectory::cut(GroupId group) const {
   if (!manifest) return end(group).next_id;
-  const auto copied = manifest->copied.find(group.value - 1);
-  return copied == manifest->copied.end() ? TxnId() : std::min(copied->second.next, end(group).next_id);
+  return std::min(promised(group).value_or(CopiedRange{}).next, end(group).next_id);
 }
 
 std::vector<BackupDirectory::Gap> BackupDirectory::gaps(GroupId group) const {
@@ -168,21 +185,22 @@ std::uint64_t BackupDirectory::cluster() const {
   return segments.empty() ? 0 : segments.begin()->second.front().seal.stamp.cluster.value;
 }
 
-std::expected<BackupDirectory, std::string> open_backup(const std::string& path) {
-  auto manifest = read_manifest(path);
-  if (!manifest) return std::unexpected(manifest.error());
-  auto sealed = read_sealed_files(path, false);
+std::expected<BackupDirectory, std::string> open_backup(Files& files) {
+  auto manifest = read_manifest(files);
+  auto sealed = read_sealed_files(files, false);
   if (!sealed) return std::unexpected(sealed.error());
-  BackupDirectory backup{path, std::move(*manifest), {}, std::move(sealed->findings)};
+  if (!manifest) return std::unexpected(manifest.error());
+  BackupDirectory backup{files, std::move(*manifest), {}, std::move(sealed->findings)};
   for (SealedFile& file : sealed->files) {
     const bool ours = file.seal.stamp.node == NodeId() && file.seal.summary.kind == FileKind::segment;
-    if (!ours) return std::unexpected(path + " is a node's directory, and no backup: give another one");
+    if (!ours)
+      return std::unexpected(files.path() + " is a node's directory, and no backup: give another one");
     backup.segments[file.seal.summary.group].push_back(std::move(file));
   }
-  for (const auto& [group, files] : backup.segments) {
-    for (const SealedFile& file : files) {
+  for (const auto& [group, segments] : backup.segments) {
+    for (const SealedFile& file : segments) {
       if (file.seal.stamp.cluster.value != backup.cluster()) {
-        return std::unexpected(path + "/" + text_of(file.seal.summary.name()) +
+        return std::unexpected(files.path_of(text_of(file.seal.summary.name())) +
                                " is of another cluster than the rest: take it away");
       }
     }
@@ -191,54 +209,43 @@ std::expected<BackupDirectory, std::string> open_backup(const std::string& path)
   return backup;
 }
 
-std::expected<BackupDirectory, std::string> open_and_mend_backup(const std::string& path) {
-  auto backup = open_backup(path);
-  if (!backup || backup->findings.empty()) return backup;
-  SealedDirectory sealed;
-  for (const auto& [group, files] : backup->segments) {
-    sealed.files.insert(sealed.files.end(), files.begin(), files.end());
+std::expected<BackupDirectory, std::string> open_for_writing(Files& files, io::ClusterId cluster) {
+  if (const auto removed = remove_unfinished(files); !removed) return std::unexpected(removed.error());
+  // A run that was killed may have left a name that is not durable, and this one builds on it.
+  if (const auto synced = sync_directory(files); !synced) return std::unexpected(synced.error());
+  auto backup = open_backup(files);
+  if (!backup) return backup;
+  if (backup->cluster() != 0 && backup->cluster() != cluster.value) {
+    return std::unexpected(files.path() + " is a backup of cluster " + std::to_string(backup->cluster()) +
+                           ", and this is " + std::to_string(cluster.value) + ": give another directory");
   }
-  const segments::Stamp owner{io::ClusterId(backup->cluster()), NodeId(), Incarnation()};
-  const auto mended = repair_sealed_files(path, sealed, owner, false);
+  if (backup->findings.empty()) return backup;
+  SealedDirectory sealed;
+  for (const auto& [group, segments] : backup->segments) {
+    sealed.files.insert(sealed.files.end(), segments.begin(), segments.end());
+  }
+  const segments::Stamp owner{cluster, NodeId(), Incarnation()};
+  const auto mended = repair_sealed_files(files, sealed, owner, false);
   if (!mended) return std::unexpected(mended.error());
   return backup;
 }
 
-std::expected<void, std::string> write_manifest(const std::string& directory,
-                                                const BackupManifest& manifest) {
-  const std::string text = json_of(manifest).dump(1) + "\n";
-  return write_durably(directory, kBackupManifest, {std::as_bytes(std::span(text.data(), text.size()))});
+std::expected<void, std::string> write_manifest(Files& files, const BackupManifest& manifest) {
+  ordered_json json = json_of(manifest);
+  json["checksum"] = checksum_of(json);
+  const std::string text = json.dump(1) + "\n";
+  return write_durably(files, kBackupManifest, {std::as_bytes(std::span(text.data(), text.size()))});
 }
 
-std::expected<BackupLock, std::string> BackupLock::take(const std::string& path) {
-  std::error_code error;
-  if (const auto made = make_durably(path); !made) return std::unexpected(made.error());
-  const int handle = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (handle < 0) return std::unexpected(cannot_be(path, "opened"));
-  BackupLock lock(handle);
-  if (::flock(handle, LOCK_EX | LOCK_NB) != 0) {
-    return std::unexpected(path + " is in use by another backup: wait for it, or give another directory");
-  }
-  bool strange = false;
-  bool known = false;
-  for (std::filesystem::directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
-    const std::string name = it->path().filename().string();
-    const bool part = name == kBackupManifest || segments::name_from(name) || is_unfinished(name);
-    known = known || part;
-    strange = strange || !part;
-  }
-  if (error) return std::unexpected(path + ": " + error.message());
-  if (strange)
-    return std::unexpected(path + " holds something else: give a directory that is empty, or a backup");
-  if (!known) return lock;
-  for (std::filesystem::directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
-    if (is_unfinished(it->path().filename().string())) std::filesystem::remove(it->path(), error);
-  }
-  return lock;
+const char* advice_for(const SealedFinding& finding) {
+  if (finding.is_unread && finding.first != Index()) return kUnreadAdvice;
+  return asks_for_removal(finding)
+             ? "remove the file, then run `reel admin backup` again while the cluster has that history"
+             : "run `reel admin backup` again while the cluster has that history";
 }
 
-BackupLock::~BackupLock() {
-  if (handle_ >= 0) ::close(handle_);
+bool asks_for_removal(const SealedFinding& finding) {
+  return finding.verdict != kNoSuchFile && finding.first != Index() && !finding.is_unread;
 }
 
 }  // namespace reel::harness

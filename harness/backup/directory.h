@@ -13,7 +13,8 @@
 // leaves more than that; it is not restored unless somebody wants it.
 //
 // A file gets its name when it is whole and durable, so whatever ends a run leaves a shorter backup, and the next run goes on
-// there. backup.json is replaced at the end of a run: files that are lost later are missed.
+// there. backup.json is replaced at the end of a run: files that are lost later are missed. It has a checksum, unless an
+// earlier version has written it.
 #pragma once
 
 #include <cstdint>
@@ -39,6 +40,7 @@ struct ReaderMark {
 struct CopiedRange {
   TxnId first;
   TxnId next;
+  Index last_entry{};  // as the backup counts, for burns take no id; 0: none, or not told
   bool operator==(const CopiedRange&) const = default;
 };
 
@@ -55,13 +57,15 @@ struct BackupManifest {
 };
 
 struct BackupDirectory {
-  std::string path;
+  Files& files;
   std::optional<BackupManifest> manifest;  // none: no run was finished
   std::map<GroupId, std::vector<SealedFile>> segments;
   std::vector<SealedFinding> findings;  // of seals, indexes, and what is missing between or behind files
 
   // Where the partition's copy ends.
   [[nodiscard]] segments::Position end(GroupId group) const;
+  // What the last finished run says of it.
+  [[nodiscard]] std::optional<CopiedRange> promised(GroupId group) const;
   // Where the last finished run ended, as far as that is here; without one, end().
   [[nodiscard]] TxnId cut(GroupId group) const;
   // What is missing before that, in order.
@@ -75,26 +79,18 @@ struct BackupDirectory {
 };
 
 // Reads names, seals and indexes. An error is a sentence: this is no backup, or it cannot be read.
-[[nodiscard]] std::expected<BackupDirectory, std::string> open_backup(const std::string& path);
+[[nodiscard]] std::expected<BackupDirectory, std::string> open_backup(Files& files);
 
-// For whoever is going to write into it: what is damaged and can be told from the rest of the file is written again.
-[[nodiscard]] std::expected<BackupDirectory, std::string> open_and_mend_backup(const std::string& path);
+// For the only run that is going to write into it (lock.h). What a crash has left half made is removed; what is damaged and can be
+// told from the rest of its file is written again.
+[[nodiscard]] std::expected<BackupDirectory, std::string> open_for_writing(Files& files,
+                                                                           io::ClusterId cluster);
 
 // As a file with this name, all of it or the one before.
-[[nodiscard]] std::expected<void, std::string> write_manifest(const std::string& directory,
-                                                              const BackupManifest& manifest);
+[[nodiscard]] std::expected<void, std::string> write_manifest(Files& files, const BackupManifest& manifest);
 
-// Makes the directory if it is missing and keeps other runs out of it; what a crash has left half made is removed.
-class BackupLock {
- public:
-  [[nodiscard]] static std::expected<BackupLock, std::string> take(const std::string& path);
-  BackupLock(BackupLock&& other) noexcept : handle_(std::exchange(other.handle_, -1)) {}
-  BackupLock& operator=(BackupLock&&) = delete;
-  ~BackupLock();
-
- private:
-  explicit BackupLock(int handle) : handle_(handle) {}
-  int handle_;
-};
+// What an operator is to do about a finding, and whether that begins with removing its file.
+[[nodiscard]] const char* advice_for(const SealedFinding& finding);
+[[nodiscard]] bool asks_for_removal(const SealedFinding& finding);
 
 }  // namespace reel::harness

@@ -7,6 +7,7 @@
 #include "harness/backup/reader.h"
 #include "harness/backup/writer.h"
 #include "harness/disk/image_directory_for_tests.h"
+#include "harness/process/real_files.h"
 #include "node/log/record.h"
 #include "node/log/test_entry.h"
 
@@ -27,10 +28,10 @@ Bytes entry_of(TxnId id) {
 class LateBeginning : public testing::Test {
  protected:
   // Adds transactions [from, to) to the backup, as one run does.
-  void run(TxnId from, TxnId to) const {
-    const auto before = open_backup(path);
+  void run(TxnId from, TxnId to) {
+    const auto before = open_backup(files);
     ASSERT_TRUE(before.has_value()) << before.error();
-    BackupWriter writer(path, kCluster, kGroup, before->end(kGroup));
+    BackupWriter writer(files, kCluster, kGroup, before->end(kGroup));
     if (from == kFirst) {
       const log::Base base{kFirst, kTime + kFirst.value - 1};
       ASSERT_TRUE(writer.add(Bytes::copy_of(log::encode_base(base))).has_value());
@@ -45,19 +46,19 @@ class LateBeginning : public testing::Test {
   }
 
   ImageDirectory directory{{}};
-  std::string path = directory.path().string();
+  RealFiles files{directory.path().string()};
 };
 
 // The second run could take the base for damage, or not find where it has to go on.
 TEST_F(LateBeginning, IsWholeAndGoesOn) {
   run(kFirst, kFirst + 10);
   run(kFirst + 10, kFirst + 25);
-  auto backup = open_backup(path);
+  auto backup = open_backup(files);
   ASSERT_TRUE(backup.has_value()) << backup.error();
   check_content(*backup, [](std::uint64_t) {});
   EXPECT_TRUE(backup->findings.empty());
   EXPECT_EQ(backup->end(kGroup).next_id, kFirst + 25);
-  const auto base = base_of(*backup, kGroup);
+  const auto base = base_of(*backup, kGroup).value();
   ASSERT_TRUE(base.has_value());
   EXPECT_EQ(base->next, kFirst);
   BackupReader reader(*backup, kGroup, kFirst + 12);
@@ -68,7 +69,7 @@ TEST_F(LateBeginning, IsWholeAndGoesOn) {
 
 // A base that comes later would hide what was lost between.
 TEST_F(LateBeginning, OnlyTheFirstEntryMayBeABase) {
-  BackupWriter writer(path, kCluster, kGroup, {});
+  BackupWriter writer(files, kCluster, kGroup, {});
   ASSERT_TRUE(writer.add(entry_of(TxnId(0))).has_value());
   EXPECT_FALSE(writer.add(Bytes::copy_of(log::encode_base({kFirst, kTime + kFirst.value}))).has_value());
 }
@@ -76,15 +77,15 @@ TEST_F(LateBeginning, OnlyTheFirstEntryMayBeABase) {
 // What an interrupted run left could be restored together with partitions that are older.
 TEST_F(LateBeginning, WhatBelongsToTheLastFinishedRunIsKnown) {
   run(kFirst, kFirst + 10);
-  EXPECT_EQ(open_backup(path)->cut(kGroup), kFirst + 10);
+  EXPECT_EQ(open_backup(files)->cut(kGroup), kFirst + 10);
   BackupManifest manifest;
   manifest.cluster = kCluster.value;
   manifest.partitions = 2;
   manifest.copied[0] = {kFirst, kFirst + 10};
   manifest.one_moment = true;
-  ASSERT_TRUE(write_manifest(path, manifest).has_value());
+  ASSERT_TRUE(write_manifest(files, manifest).has_value());
   run(kFirst + 10, kFirst + 25);
-  const auto backup = open_backup(path);
+  const auto backup = open_backup(files);
   ASSERT_TRUE(backup.has_value()) << backup.error();
   EXPECT_EQ(backup->manifest, manifest);
   EXPECT_EQ(backup->end(kGroup).next_id, kFirst + 25);

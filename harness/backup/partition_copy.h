@@ -7,26 +7,34 @@
 #include "harness/backup/directory.h"
 #include "harness/backup/questions.h"
 #include "harness/backup/writer.h"
+#include "harness/process/progress.h"
 
 namespace reel::harness {
 
+struct CopyOptions {
+  io::ClusterId cluster;
+  ShowProgress progress = show_nothing;
+  BackupSizes sizes{};
+};
+
 class PartitionCopy {
  public:
-  // `low_water`: what the cluster keeps at least, as far as that is known.
-  PartitionCopy(BackupQuestions& cluster, const BackupDirectory& backup, io::ClusterId number, GroupId group,
-                TxnId low_water);
+  // `low_water`: what the cluster keeps at least, as far as that is known. Refuses (CommandError) if it cannot tell what the backup has.
+  PartitionCopy(BackupQuestions& cluster, const BackupDirectory& backup, const CopyOptions& options,
+                GroupId group, TxnId low_water);
 
   // Copies everything before `until` from where the backup ends, and nothing that is behind it; then it is durable. What is missing
   // in between is fetched first. Requests that are burned behind the last transaction are copied `through` this entry; 0: no leader
-  // could say. Refuses (CommandError) as NewEntries does, and a backup whose end cannot be read.
+  // could say. Refuses (CommandError) as NewEntries does, and a backup whose end cannot be read, or that had more.
   void run(TxnId until, Index through);
 
-  TxnId first() const { return first_; }  // that is, or would be, in the backup
-  TxnId next() const { return next_; }    // behind what was copied
+  // What the backup has. If that is nothing, `first` is where it would begin.
+  CopiedRange range() const { return {first_, end_.next_id, end_.entry.index}; }
   std::uint64_t written_bytes() const { return written_bytes_; }
   bool met_damage() const { return met_damage_; }  // in the backup
 
  private:
+  void refuse_if_unread() const;
   void fill(const BackupDirectory::Gap& gap);
   void add(BackupWriter& writer, const Bytes& entry) const;
   void finish(BackupWriter& writer);
@@ -34,12 +42,12 @@ class PartitionCopy {
 
   BackupQuestions& cluster_;
   const BackupDirectory& backup_;
-  io::ClusterId number_;
+  CopyOptions options_;
   GroupId group_;
   TxnId first_;
   bool promised_ = false;  // an earlier run has said that the backup begins with `first_`
   bool bare_ = false;      // there is a base, and nothing behind it: that is made anew
-  TxnId next_;
+  segments::Position end_;
   std::uint64_t written_bytes_ = 0;
   bool met_damage_ = false;
 };

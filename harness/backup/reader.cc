@@ -28,7 +28,7 @@ const char* problem_with(const segments::EntryBlock& block) {
 }  // namespace
 
 void check_content(BackupDirectory& backup, const std::function<void(std::uint64_t)>& read) {
-  SegmentReader source(backup.path);
+  SegmentReader source(backup.files);
   std::uint64_t bytes = 0;
   for (const auto& [group, files] : backup.segments) {
     for (const SealedFile& file : files) {
@@ -39,7 +39,8 @@ void check_content(BackupDirectory& backup, const std::function<void(std::uint64
         const Index last(file.blocks[i].end);
         if (wrong != nullptr) {
           backup.findings.push_back({text_of(file.seal.summary.name()), i, wrong, group,
-                                     segments::FileKind::segment, before + 1, last});
+                                     segments::FileKind::segment, before + 1, last,
+                                     !block && block.error() == kUnread});
         }
         before = last;
         bytes += file.blocks[i].bytes;
@@ -49,16 +50,17 @@ void check_content(BackupDirectory& backup, const std::function<void(std::uint64
   }
 }
 
-std::optional<log::Base> base_of(const BackupDirectory& backup, GroupId group) {
+std::expected<std::optional<log::Base>, std::string> base_of(const BackupDirectory& backup, GroupId group) {
   BackupReader reader(backup, group, TxnId());
   const auto entry = reader.next();
-  if (!entry || !*entry) return std::nullopt;
+  if (!entry) return std::unexpected(backup.files.path_of(entry.error()));
+  if (!*entry) return std::nullopt;
   const auto parsed = log::parse_entry((*entry)->payload.span());
   return parsed ? log::base_in(parsed->header) : std::nullopt;
 }
 
 BackupReader::BackupReader(const BackupDirectory& backup, GroupId group, TxnId from)
-    : source_(backup.path), from_(from), begun_(from == TxnId()) {
+    : source_(backup.files), from_(from), begun_(from == TxnId()) {
   const auto it = backup.segments.find(group);
   if (it == backup.segments.end()) return;
   files_ = &it->second;

@@ -17,8 +17,9 @@ namespace reel::harness {
 // wrong. `read`: is told how many bytes were read, now and then.
 void check_content(BackupDirectory& backup, const std::function<void(std::uint64_t)>& read);
 
-// What the partition's copy begins with, if that is a base; nothing if it cannot be read either.
-[[nodiscard]] std::optional<log::Base> base_of(const BackupDirectory& backup, GroupId group);
+// What the partition's copy begins with, if that is a base. An error is a sentence: nobody can tell.
+[[nodiscard]] std::expected<std::optional<log::Base>, std::string> base_of(const BackupDirectory& backup,
+                                                                           GroupId group);
 
 class BackupReader {
  public:

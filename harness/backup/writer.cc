@@ -16,10 +16,7 @@ using segments::kBlockHeadBytes;
 using segments::kSectorBytes;
 
 constexpr Term kTerm{1};
-constexpr std::uint32_t kLevel = 3;                  // of zstd
-constexpr std::size_t kBlockBytes = 256u << 10;      // before compression; an entry may be larger
-constexpr std::uint64_t kFileRawBytes = 32u << 20;   // likewise; then the file is written
-constexpr std::uint64_t kSmallFileBytes = 4u << 20;  // on the disk: worth to be written again
+constexpr std::uint32_t kLevel = 3;  // of zstd
 
 std::uint64_t whole_sectors(std::uint64_t bytes) {
   return (bytes + kSectorBytes - 1) / kSectorBytes * kSectorBytes;
@@ -27,9 +24,10 @@ std::uint64_t whole_sectors(std::uint64_t bytes) {
 
 }  // namespace
 
-BackupWriter::BackupWriter(std::string directory, io::ClusterId cluster, GroupId group,
-                           const segments::Position& begin)
-    : directory_(std::move(directory)),
+BackupWriter::BackupWriter(Files& files, io::ClusterId cluster, GroupId group,
+                           const segments::Position& begin, const BackupSizes& sizes)
+    : files_(files),
+      sizes_(sizes),
       cluster_(cluster),
       group_(group),
       begin_(begin),
@@ -40,8 +38,8 @@ BackupWriter::BackupWriter(std::string directory, io::ClusterId cluster, GroupId
 bool BackupWriter::take_over(const SealedFile& last) {
   REEL_ASSERT(begin_ == end_ && last.seal.summary.end == begin_);
   const segments::Summary& summary = last.seal.summary;
-  if (summary.stored_bytes > kSmallFileBytes || last.blocks.size() != summary.blocks) return true;
-  SegmentReader reader(directory_);
+  if (summary.stored_bytes > sizes_.small_file_bytes || last.blocks.size() != summary.blocks) return true;
+  SegmentReader reader(files_);
   std::vector<std::byte> body;
   for (std::uint32_t i = 0; i < last.blocks.size(); ++i) {
     const auto stored = reader.read_stored(last, i);
@@ -65,14 +63,14 @@ std::expected<void, std::string> BackupWriter::add(const Bytes& payload) {
     return std::unexpected("the cluster sent transaction " + std::to_string(header.first_id.value) +
                            " where " + std::to_string(end_.next_id.value) + " must be");
   }
-  if (!raw_.empty() && raw_.size() + segments::kEntryHeadBytes + payload.size() > kBlockBytes) cut();
+  if (!raw_.empty() && raw_.size() + segments::kEntryHeadBytes + payload.size() > sizes_.block_bytes) cut();
   const EntryIdentity identity{kTerm, end_.entry.index + 1, EntryKind::transactions,
                                static_cast<std::uint32_t>(payload.size()), io::checksum(payload.span())};
   const Entry numbered{identity, payload};
   end_ = segments::behind(end_, identity, node::transactions_in(numbered).value());
   segments::pack_entry(numbered, raw_);
   ++fresh_;
-  if (raw_bytes_ + raw_.size() < kFileRawBytes) return {};
+  if (raw_bytes_ + raw_.size() < sizes_.file_bytes) return {};
   return finish();
 }
 
@@ -126,7 +124,7 @@ std::expected<void, std::string> BackupWriter::write_file() {
   encode_seal(seal, last);
   const std::vector<std::byte> hole(seal.last_sector() - seal.index_at() - index.size());
   written_bytes_ += seal.file_bytes;
-  return write_durably(directory_, text_of(seal.summary.name()), {first, body_, index, hole, last});
+  return write_durably(files_, text_of(seal.summary.name()), {first, body_, index, hole, last});
 }
 
 }  // namespace reel::harness

@@ -11,10 +11,17 @@
 
 namespace reel::harness {
 
+struct BackupSizes {
+  std::uint64_t block_bytes = 256u << 10;     // before compression; an entry may be larger
+  std::uint64_t file_bytes = 32u << 20;       // likewise; then the file is written
+  std::uint64_t small_file_bytes = 4u << 20;  // on the disk: worth to be written again
+};
+
 class BackupWriter {
  public:
   // The first entry comes behind `begin`.
-  BackupWriter(std::string directory, io::ClusterId cluster, GroupId group, const segments::Position& begin);
+  BackupWriter(Files& files, io::ClusterId cluster, GroupId group, const segments::Position& begin,
+               const BackupSizes& sizes = {});
 
   // The file before, if that is small and ends where this begins, is written anew together with what follows, so that many
   // runs leave few files. Before the first entry. False: it is damaged, and stays as it is.
@@ -33,7 +40,8 @@ class BackupWriter {
   void cut();
   [[nodiscard]] std::expected<void, std::string> write_file();
 
-  std::string directory_;
+  Files& files_;
+  BackupSizes sizes_;
   io::ClusterId cluster_;
   GroupId group_;
   segments::Position begin_;     // of the file

@@ -7,7 +7,7 @@
 #include <array>
 
 #include "harness/disk/journal_files.h"
-#include "harness/disk/open_file.h"
+#include "harness/process/real_files.h"
 #include "harness/process/refusal.h"
 
 namespace reel::harness {
@@ -30,7 +30,7 @@ std::map<Index, JournalBody> bodies_in(const std::string& directory) {
 }
 
 std::optional<io::Bytes> read_body(const std::string& directory, const JournalBody& body) {
-  return OpenFile(directory + "/" + body.file).read(body.offset + journal::kRecordHeaderBytes, body.bytes);
+  return RealFile(directory + "/" + body.file).read(body.offset + journal::kRecordHeaderBytes, body.bytes);
 }
 
 void damage_body(const std::string& directory, const JournalBody& body) {

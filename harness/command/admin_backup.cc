@@ -8,12 +8,13 @@
 #include <set>
 #include <string>
 
-#include "harness/backup/marks.h"
-#include "harness/backup/partition_copy.h"
+#include "harness/backup/lock.h"
 #include "harness/backup/reader.h"
+#include "harness/backup/run.h"
 #include "harness/command/admin.h"
 #include "harness/command/connect_flags.h"
 #include "harness/process/progress.h"
+#include "harness/process/real_files.h"
 #include "harness/real/cluster_survey.h"
 #include "harness/real/insistent_call.h"
 
@@ -25,21 +26,13 @@ using nlohmann::ordered_json;
 struct BackupFlags {
   ConnectFlags connect;
   std::string directory;
-  std::vector<std::uint32_t> partitions;  // none: all
-  std::vector<std::uint32_t> except;
+  PartitionChoice partitions;
   bool verify = false;
   bool unsafe = false;
   bool json = false;
 };
 
 // ---- looking at one
-
-const char* advice_for(const SealedFinding& finding) {
-  const bool there = finding.verdict != kNoSuchFile;
-  return there && finding.first != Index()
-             ? "remove the file, then run `reel admin backup` again while the cluster has that history"
-             : "run `reel admin backup` again while the cluster has that history";
-}
 
 void print(const SealedFinding& finding) {
   const std::string block = finding.block ? ", block " + std::to_string(*finding.block) : "";
@@ -50,7 +43,8 @@ void print(const SealedFinding& finding) {
 // Transactions before it had been dropped when the first run began.
 TxnId first_in(const BackupDirectory& backup, GroupId group) {
   const auto base = base_of(backup, group);
-  return base ? base->next : TxnId();
+  if (!base) return backup.promised(group).value_or(CopiedRange{}).first;
+  return *base ? (*base)->next : TxnId();
 }
 
 ordered_json json_of(const BackupDirectory& backup) {
@@ -82,7 +76,8 @@ const char* sentence_of(bool one_moment) {
 }
 
 Exit verify(const BackupFlags& flags) {
-  auto backup = open_backup(flags.directory);
+  RealFiles directory(flags.directory);
+  auto backup = open_backup(directory);
   if (!backup) refuse(backup.error());
   if (backup->cluster() == 0) refuse(flags.directory + " holds no backup");
   check_content(*backup, [](std::uint64_t bytes) {
@@ -110,54 +105,6 @@ Exit verify(const BackupFlags& flags) {
 
 // ---- making one
 
-std::set<GroupId> groups_of(const BackupFlags& flags, std::uint32_t partitions) {
-  const auto group_of = [partitions](std::uint32_t partition) {
-    if (partition >= partitions) {
-      refuse("there is no partition " + std::to_string(partition) + ": the cluster has 0.." +
-             std::to_string(partitions - 1));
-    }
-    return GroupId(partition + 1);
-  };
-  std::set<GroupId> groups;
-  for (const std::uint32_t partition : flags.partitions) groups.insert(group_of(partition));
-  for (std::uint32_t id = 1; flags.partitions.empty() && id <= partitions; ++id) groups.insert(GroupId(id));
-  for (const std::uint32_t partition : flags.except) groups.erase(group_of(partition));
-  if (groups.empty()) refuse("--except leaves no partition to copy: name fewer");
-  return groups;
-}
-
-std::vector<ReaderMark> marks_of(const std::vector<ReaderGroupStatus>& groups) {
-  std::vector<ReaderMark> marks;
-  for (const ReaderGroupStatus& group : groups) {
-    for (const ReaderPosition& position : group.positions) {
-      // At least one: a group that has read nothing yet keeps history from being dropped.
-      if (position.next != TxnId() || position.group == kClusterGroup)
-        marks.push_back({group.name, position.group.value - 1, position.next});
-    }
-  }
-  return marks;
-}
-
-// What is to be copied, as it was when the command began.
-struct Extent {
-  BackupManifest manifest;
-  Marks ends;
-  Marks low_water;
-};
-
-Extent extent_of(BackupQuestions& cluster, const BackupFlags& flags) {
-  Extent extent;
-  const auto kept = cluster.ask<RetentionResult>(RetentionCall{}, "the cluster's partitions").partitions;
-  for (const PartitionRetention& partition : kept) extent.low_water[partition.group] = partition.low_water;
-  extent.manifest.partitions = static_cast<std::uint32_t>(kept.size());
-  extent.manifest.readers =
-      marks_of(cluster.reader_groups());  // before the ends, so that none is behind them
-  Cut cut = MarkReader(cluster.calls()).read(groups_of(flags, extent.manifest.partitions));
-  extent.ends = std::move(cut.marks);
-  extent.manifest.one_moment = cut.one_moment;
-  return extent;
-}
-
 using Statuses = std::map<NodeId, StatusResult>;
 
 // What each partition holds, as far as anybody knows.
@@ -173,8 +120,9 @@ Marks known_ends(const Statuses& nodes) {
 }
 
 // As far as nodes know that have no leader. Without one of partition 0 no partition can be copied in any other way.
-Extent extent_without_leader(const Statuses& nodes, const BackupFlags& flags) {
-  Extent extent;
+BackupExtent extent_without_leader(const Statuses& nodes, const BackupFlags& flags) {
+  BackupExtent extent;
+  extent.unsafe = true;
   Marks ends = known_ends(nodes);
   extent.manifest.partitions = ends.rbegin()->first.value;
   extent.manifest.forced_at_s = static_cast<std::uint32_t>(std::time(nullptr));
@@ -183,7 +131,7 @@ Extent extent_without_leader(const Statuses& nodes, const BackupFlags& flags) {
       extent.manifest.opened_max = std::max(extent.manifest.opened_max, group.last + group.base_index.value);
   }
   const bool cluster_is_led = leader_of(nodes, kClusterGroup) != NodeId();
-  for (const GroupId group : groups_of(flags, extent.manifest.partitions)) {
+  for (const GroupId group : flags.partitions.groups(extent.manifest.partitions)) {
     const NodeId leader = leader_of(nodes, group);
     if (cluster_is_led && leader != NodeId()) {
       refuse("node " + std::to_string(leader.value) + " leads " + text_of(group) +
@@ -200,7 +148,7 @@ void refuse_what_is_lost(const Statuses& nodes, const BackupFlags& flags) {
   if (std::ranges::none_of(nodes,
                            [&](const auto& one) { return std::ranges::any_of(one.second.groups, is_lost); }))
     return;
-  std::set<GroupId> needed = groups_of(flags, known_ends(nodes).rbegin()->first.value);
+  std::set<GroupId> needed = flags.partitions.groups(known_ends(nodes).rbegin()->first.value);
   needed.insert(kClusterGroup);  // it knows how many partitions there are, and the readers
   for (const GroupId group : needed) {
     const Index lost = lost_in(nodes, group);
@@ -214,18 +162,6 @@ void refuse_what_is_lost(const Statuses& nodes, const BackupFlags& flags) {
   }
 }
 
-// Runs that keep succeeding would hide it until the history that could mend it is gone. Content is read only on suspicion.
-void refuse_what_cannot_be_restored(const std::string& directory, bool reads_content) {
-  auto backup = open_backup(directory);
-  if (!backup) refuse(backup.error());
-  if (reads_content) check_content(*backup, [](std::uint64_t) {});
-  for (const SealedFinding& finding : backup->findings) {
-    if (finding.first == Index()) continue;
-    refuse("what is new was copied, but the backup cannot be restored: " + directory + "/" + finding.file +
-           ": " + finding.verdict + ": " + advice_for(finding));
-  }
-}
-
 Exit backup(const BackupFlags& flags) {
   real::Loop::capture_stop_signals();
   real::Loop loop;
@@ -233,71 +169,44 @@ Exit backup(const BackupFlags& flags) {
   RealClient client(loop, flags.connect, kOperatorPatience);
   const auto lock = BackupLock::take(flags.directory);
   if (!lock) refuse(lock.error());
-  const auto before = open_and_mend_backup(flags.directory);
+  RealFiles files(flags.directory);
+  const auto before = open_for_writing(files, client.cluster());
   if (!before) refuse(before.error());
-  if (before->cluster() != 0 && before->cluster() != client.cluster().value) {
-    refuse(flags.directory + " is a backup of cluster " + std::to_string(before->cluster()) +
-           ", and this is " + std::to_string(client.cluster().value) + ": give another directory");
-  }
   const auto nodes = survey(loop, client);
   RealCalls calls(loop, client);
   BackupQuestions cluster(calls);
   if (!flags.unsafe) refuse_what_is_lost(nodes, flags);
-  auto [manifest, ends, low_water] =
-      flags.unsafe ? extent_without_leader(nodes, flags) : extent_of(cluster, flags);
-  manifest.cluster = client.cluster().value;
+  BackupExtent extent =
+      flags.unsafe ? extent_without_leader(nodes, flags) : extent_of(cluster, flags.partitions);
   for (const auto& [node, status] : nodes) {
-    manifest.forced_at_s = std::max(manifest.forced_at_s, status.forced_at_s);
-  }
-  if (before->manifest) {
-    manifest.copied = before->manifest->copied;
-    manifest.opened_max = std::max(manifest.opened_max, before->manifest->opened_max);
-    manifest.suspect = before->manifest->suspect;
-    manifest.partitions =
-        std::max(manifest.partitions, before->manifest->partitions);  // survivors may know fewer
-    if (flags.unsafe) manifest.readers = before->manifest->readers;   // only a leader could tell
-    if (!flags.partitions.empty() || !flags.except.empty())
-      manifest.forced_at_s = std::max(manifest.forced_at_s, before->manifest->forced_at_s);
-    // The others are older.
-    manifest.one_moment = manifest.one_moment && std::ranges::all_of(manifest.copied, [&](const auto& one) {
-                            return ends.contains(GroupId(one.first + 1));
-                          });
+    extent.manifest.forced_at_s = std::max(extent.manifest.forced_at_s, status.forced_at_s);
   }
 
+  BackupRun run(cluster, *before, extent, {client.cluster(), show});
   ordered_json partitions = ordered_json::array();
   std::uint64_t transactions = 0;
-  std::uint64_t bytes = 0;
-  for (const auto& [group, end] : ends) {
-    PartitionCopy copy(cluster, *before, client.cluster(), group, low_water[group]);
-    const TxnId before_it = copy.next();
-    const HighWaterResult now = flags.unsafe ? HighWaterResult{} : cluster.high_water(group);
-    manifest.opened_max = std::max(manifest.opened_max, now.session_index());
-    // What an earlier run copied may be more than survivors know.
-    copy.run(flags.unsafe ? std::max(end, before_it) : end, now.applied);
-    manifest.copied[group.value - 1] = {copy.first(), copy.next()};
-    const TxnId from = std::max(before_it, copy.first());
-    transactions += copy.next() - from;
-    bytes += copy.written_bytes();
-    manifest.suspect = manifest.suspect || copy.met_damage();
-    partitions.push_back(
-        {{"partition", group.value - 1}, {"from", from.value}, {"next_transaction", copy.next().value}});
+  for (const auto& [group, end] : extent.ends) {
+    const CopiedRange added = run.copy(group);
+    transactions += added.next - added.first;
+    partitions.push_back({{"partition", group.value - 1},
+                          {"from", added.first.value},
+                          {"next_transaction", added.next.value}});
   }
-  if (const auto written = write_manifest(flags.directory, manifest); !written) refuse(written.error());
+  run.finish();
+  const BackupManifest& manifest = run.manifest();
   show_done();
   if (flags.json) {
     fmt::print("{}\n", ordered_json{{"cluster", manifest.cluster},
                                     {"transactions", transactions},
-                                    {"written_bytes", bytes},
+                                    {"written_bytes", run.written_bytes()},
                                     {"one_moment", manifest.one_moment},
                                     {"partitions", partitions}}
                            .dump());
   } else {
-    fmt::print("{} new transactions of {} partitions, {} bytes written; {}\n", transactions, ends.size(),
-               bytes, sentence_of(manifest.one_moment));
+    fmt::print("{} new transactions of {} partitions, {} bytes written; {}\n", transactions,
+               partitions.size(), run.written_bytes(), sentence_of(manifest.one_moment));
   }
-  refuse_what_cannot_be_restored(flags.directory, manifest.suspect);
-  if (!std::exchange(manifest.suspect, false)) return Exit::ok;
-  if (const auto written = write_manifest(flags.directory, manifest); !written) refuse(written.error());
+  run.check();
   return Exit::ok;
 }
 
@@ -327,11 +236,12 @@ void add_admin_backup(CLI::App& admin, Run& run) {
   command->add_option("--dir", flags->directory, "empty, not there yet, or an earlier backup of this cluster")
       ->required();
   CLI::Option* partitions =
-      command->add_option("--partition", flags->partitions, "only this one; may be repeated")
+      command->add_option("--partition", flags->partitions.only, "only this one; may be repeated")
           ->check(CLI::Range(0u, kGroupsMax - 1));
-  CLI::Option* except = command->add_option("--except", flags->except, "all but this one; may be repeated")
-                            ->check(CLI::Range(0u, kGroupsMax - 1))
-                            ->excludes(partitions);
+  CLI::Option* except =
+      command->add_option("--except", flags->partitions.except, "all but this one; may be repeated")
+          ->check(CLI::Range(0u, kGroupsMax - 1))
+          ->excludes(partitions);
   command->add_flag("--verify", flags->verify, "copy nothing: read the backup, and say what is wrong with it")
       ->excludes(partitions)
       ->excludes(except);

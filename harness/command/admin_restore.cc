@@ -6,13 +6,12 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "harness/backup/entries.h"
-#include "harness/backup/one_moment.h"
-#include "harness/backup/partition_restore.h"
 #include "harness/backup/reader.h"
+#include "harness/backup/restorable.h"
 #include "harness/command/admin.h"
 #include "harness/command/connect_flags.h"
 #include "harness/process/progress.h"
+#include "harness/process/real_files.h"
 #include "harness/real/insistent_call.h"
 
 namespace reel::harness {
@@ -25,66 +24,15 @@ struct RestoreFlags {
   bool json = false;
 };
 
-// What is damaged and lies there twice stands in nobody's way.
-BackupDirectory read_whole(const std::string& directory, bool unfinished) {
-  auto backup = open_backup(directory);
-  if (!backup) refuse(backup.error());
-  if (backup->cluster() == 0) refuse(directory + " holds no backup");
-  check_content(*backup, [](std::uint64_t bytes) { show(std::to_string(bytes >> 20) + " MiB verified"); });
-  show_done();
-  if (!backup->manifest && !unfinished) {
-    refuse(directory +
-           ": no run of `reel admin backup` has finished, so whole partitions may be missing; nothing was "
-           "restored: "
-           "finish it, or take what there is with --unfinished");
-  }
-  std::erase_if(backup->findings, [](const SealedFinding& finding) { return finding.first == Index(); });
-  if (!backup->findings.empty()) {
-    const SealedFinding& first = backup->findings.front();
-    refuse(directory + "/" + first.file + ": " + first.verdict +
-           (backup->findings.size() == 1 ? "" : ", and more is wrong") +
-           "; nothing was restored: see `reel admin backup --dir " + directory + " --verify`");
-  }
-  return std::move(*backup);
-}
-
-// What comes back of each partition: everything before this. One that was empty gets its base all the same.
-Marks ends_of(const BackupDirectory& backup, bool unfinished) {
-  Marks ends;
-  if (backup.manifest) {
-    for (const auto& [partition, range] : backup.manifest->copied)
-      ends[GroupId(partition + 1)] = backup.cut(GroupId(partition + 1));
-  }
-  if (!unfinished) return ends;
-  for (const auto& [group, files] : backup.segments) ends[group] = backup.end(group).next_id;
-  return ends;
-}
-
 // Of the sessions in a backup its manifest knows. For those that were drawn later: no log has more entries than microseconds
 // have passed since it began, or was restored.
-Index opened_max_of(const BackupDirectory& backup) {
+PartitionRestore restore_of(BackupQuestions& cluster, const BackupDirectory& backup, GroupId group,
+                            TxnId until) {
   const auto now = std::chrono::duration_cast<std::chrono::microseconds>(
       std::chrono::system_clock::now().time_since_epoch());
-  return std::max(Index(static_cast<std::uint64_t>(now.count())),
-                  backup.manifest ? backup.manifest->opened_max : Index());
-}
-
-PartitionRestore::Source source_of(const BackupDirectory& backup, GroupId group, TxnId until) {
-  const auto open = [&backup, group, until](TxnId from) {
-    return [&backup, group, until,
-            reader = std::make_shared<BackupReader>(backup, group, from)]() -> std::optional<Bytes> {
-      constexpr std::uint64_t kShownEntries = 256;
-      auto entry = reader->next();
-      if (!entry) refuse(backup.path + "/" + entry.error());
-      if (!*entry) return std::nullopt;
-      if ((*entry)->identity.index.value % kShownEntries == 1) {
-        show(fmt::format("{}: {} of {} transactions", text_of(group),
-                         header_of((*entry)->payload).first_id.value, until.value));
-      }
-      return std::move((*entry)->payload);
-    };
-  };
-  return {open, until, opened_max_of(backup)};
+  PartitionRestore::Source source = source_of(backup, group, until, show);
+  source.opened_max = std::max(source.opened_max, Index(static_cast<std::uint64_t>(now.count())));
+  return {cluster, group, std::move(source)};
 }
 
 // Reader groups begin where history does. The cluster finds that out by itself, for some partitions at a time; unless somebody has
@@ -148,7 +96,11 @@ void restore_readers(BackupQuestions& cluster, const BackupDirectory& backup, co
 }
 
 Exit restore(const RestoreFlags& flags) {
-  const BackupDirectory backup = read_whole(flags.directory, flags.unfinished);
+  RealFiles files(flags.directory);
+  const auto whole = open_for_restoring(files, flags.unfinished, show);
+  show_done();
+  if (!whole) refuse(whole.error());
+  const BackupDirectory& backup = *whole;
   real::Loop::capture_stop_signals();
   real::Loop loop;
   loop.on_stop_signal([&](int) { loop.stop(); });
@@ -166,8 +118,7 @@ Exit restore(const RestoreFlags& flags) {
   const Marks ends = ends_of(backup, flags.unfinished);
   Marks before;
   for (const auto& [group, end] : ends) {
-    if (group.value <= existing)
-      before[group] = PartitionRestore(cluster, group, source_of(backup, group, end)).compare();
+    if (group.value <= existing) before[group] = restore_of(cluster, backup, group, end).compare();
   }
   std::uint32_t total = backup.manifest ? backup.manifest->partitions : 1;
   if (!backup.segments.empty()) total = std::max(total, backup.segments.rbegin()->first.value);
@@ -183,15 +134,16 @@ Exit restore(const RestoreFlags& flags) {
   Marks firsts;
   for (const auto& [group, end] : ends) {
     try {
-      PartitionRestore(cluster, group, source_of(backup, group, end)).run();
+      restore_of(cluster, backup, group, end).run();
     } catch (const CommandError&) {
       if (loop.heard_stop_signal())
         refuse(text_of(group) + ": interrupted; the same command goes on from there");
       throw;
     }
     const auto base = base_of(backup, group);
-    if (base) firsts[group] = base->next;
-    transactions += end - std::max(before[group], base ? base->next : TxnId());
+    if (!base) refuse(base.error());
+    if (*base) firsts[group] = (*base)->next;
+    transactions += end - std::max(before[group], *base ? (*base)->next : TxnId());
   }
   wait_for_beginnings(cluster, firsts);
   restore_readers(cluster, backup, ends);

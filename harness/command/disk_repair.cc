@@ -8,6 +8,7 @@
 #include "harness/disk/journal_files.h"
 #include "harness/disk/rehearsal.h"
 #include "harness/disk/sealed_repair.h"
+#include "harness/process/real_files.h"
 #include "io/real/disk.h"
 #include "node/journal/page_table.h"
 
@@ -43,19 +44,20 @@ Exit repair(const RepairFlags& flags) {
   if (!lock) refuse(lock.error().text);
 
   Rehearsal rehearsal = rehearse_start(flags.directory);
-  auto sealed = read_sealed_files(flags.directory, true);
+  RealFiles files(flags.directory);
+  auto sealed = read_sealed_files(files, true);
   if (!sealed) refuse(sealed.error());
   std::vector<SealedRepair> repairs;
   // If the tables do not bear the superblock out, that may be the stranger here, and all the files at home.
   const auto tables = read_tables(flags.directory);
   if (rehearsal.stamp && tables && tables->refusal.empty()) {
-    auto done = repair_sealed_files(flags.directory, *sealed, *rehearsal.stamp, flags.dry);
+    auto done = repair_sealed_files(files, *sealed, *rehearsal.stamp, flags.dry);
     if (!done) refuse(done.error());
     repairs = std::move(*done);
   }
   if (!repairs.empty() && !flags.dry) {
     rehearsal = rehearse_start(flags.directory);
-    sealed = read_sealed_files(flags.directory, true);
+    sealed = read_sealed_files(files, true);
     if (!sealed) refuse(sealed.error());
   }
   const std::string remains = remains_of(rehearsal, *sealed);

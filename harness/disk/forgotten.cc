@@ -5,6 +5,7 @@
 #include <fstream>
 
 #include "harness/process/durable_file.h"
+#include "harness/process/real_files.h"
 #include "node/journal/journal.h"
 
 namespace reel::harness {
@@ -17,7 +18,8 @@ constexpr std::size_t kWhyBytesMax = 1024;
 
 std::expected<void, std::string> mark_forgotten(const std::string& directory, const std::string& why) {
   const std::string line = why + "\n";
-  return write_durably(directory, kForgotten, {std::as_bytes(std::span(line))}, 0640);
+  RealFiles files(directory, 0640);
+  return write_durably(files, kForgotten, {std::as_bytes(std::span(line))});
 }
 
 std::optional<std::string> refusal_as_forgotten(const std::string& directory) {

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "harness/disk/lost_entries.h"
-#include "harness/disk/open_file.h"
 #include "harness/disk/sealed_files.h"
 #include "harness/disk/shadow_disk.h"
+#include "harness/process/real_files.h"
 #include "node/journal/page_table.h"
 #include "node/journal/verdict.h"
 
@@ -112,7 +112,7 @@ class ShadowBoot {
 void look_at_copies(const std::string& directory, std::vector<JournalFinding>& findings) {
   for (const journal::PageKind kind : journal::kPageKinds) {
     const char* const name = table_name(kind);
-    const OpenFile file(directory + "/" + name);
+    const RealFile file(directory + "/" + name);
     const std::uint64_t pages = file.size() / kSectorBytes / journal::kPageSectors;
     const auto read = [&](std::uint64_t at) {
       const auto sector = file.read(at, kSectorBytes);
@@ -142,7 +142,7 @@ const char* verdict_of(bool undecided) {
 
 void look_at_bodies(const std::string& directory, const journal::Stamp& stamp, GroupId group,
                     const journal::GroupLog& log, JournalSurvey& survey) {
-  std::unique_ptr<OpenFile> file;
+  std::unique_ptr<RealFile> file;
   std::uint64_t sequence = 0;
   auto damage = log.damages.begin();
   for (std::size_t i = 0; i < log.entries.size(); ++i) {
@@ -152,7 +152,7 @@ void look_at_bodies(const std::string& directory, const journal::Stamp& stamp, G
     while (damage != log.damages.end() && damage->index < identity.index) ++damage;
     const bool known = damage != log.damages.end() && damage->index == identity.index;
     if (at.file_sequence != std::exchange(sequence, at.file_sequence) || !file)
-      file = std::make_unique<OpenFile>(directory + "/" + journal::file_name(sequence));
+      file = std::make_unique<RealFile>(directory + "/" + journal::file_name(sequence));
     const std::uint64_t bytes = journal::record_bytes(identity.size);
     const auto record = known ? std::nullopt : file->read(at.offset, bytes);
     survey.bytes += record ? bytes : 0;
@@ -275,7 +275,7 @@ std::map<std::uint64_t, std::string> journal_names(const std::string& directory)
 
 void visit_journal(const std::string& directory, const JournalVisitor& visitor) {
   for (const auto& [sequence, name] : journal_names(directory)) {
-    const OpenFile file((std::filesystem::path(directory) / name).string());
+    const RealFile file((std::filesystem::path(directory) / name).string());
     std::optional<journal::FileHeader> header;
     for (const std::uint64_t at : {std::uint64_t{0}, file.size() - kSectorBytes}) {
       const auto sector = header ? std::nullopt : file.read(at, kSectorBytes);

@@ -4,7 +4,7 @@
 #include <limits>
 
 #include "harness/disk/journal_files.h"
-#include "harness/disk/open_file.h"
+#include "harness/process/real_files.h"
 
 namespace reel::harness {
 namespace {
@@ -28,7 +28,7 @@ class Remnants {
   explicit Remnants(const journal::Stamp& stamp) : stamp_(stamp) {}
 
   void read(const std::string& path, std::uint64_t sequence) {
-    const OpenFile file(path);
+    const RealFile file(path);
     const std::uint64_t end = file.size();
     for (std::uint64_t at = 0; at + io::kSectorBytes <= end;) {
       const auto sector = file.read(at, io::kSectorBytes);

@@ -1,12 +1,9 @@
 #include "harness/disk/sealed_files.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <filesystem>
 #include <set>
-#include <system_error>
 
-#include "harness/disk/open_file.h"
+#include "harness/process/real_files.h"
 #include "node/segments/block.h"
 #include "node/segments/file_check.h"
 
@@ -42,19 +39,21 @@ class Inspection {
  public:
   Inspection(SealedDirectory& found, bool content) : found_(found), content_(content) {}
 
-  void look_at(const std::string& path, const FileName& name, std::uint64_t bytes) {
-    const OpenFile file(path);
-    if (!file.good() && errno == ENOENT) return going(name);
+  void look_at(const Files::Opened& opened, const FileName& name) {
+    if (is_absent(opened)) return going(name);
     name_ = name;
-    if (!file.good()) {
-      return add("it cannot be opened", std::nullopt, name.index,
-                 name.kind == FileKind::snapshot ? name.index : Index());
+    is_unread_ = !opened;
+    if (!opened) return add_of_all(cannot_be("it", "opened", opened.error()));
+    const File& file = **opened;
+    const std::uint64_t bytes = file.size();
+    if (bytes < kSectorBytes) {
+      ++found_.unfinished;
+      return;
     }
     auto first = seal_in(file, 0, bytes);
     if (!segments::is_size_of_a_file(bytes)) {
       if (first.has_value() || first.error() != segments::DecodeError::empty) {
-        return add("it has not the size that it had", std::nullopt, name.index,
-                   name.kind == FileKind::snapshot ? name.index : Index());
+        return add_of_all("it has not the size that it had");
       }
       ++found_.unfinished;
       return;
@@ -66,12 +65,13 @@ class Inspection {
       if (begun) {
         ++found_.unfinished;
       } else {
-        add("neither of its seals is whole", std::nullopt, name.index,
-            name.kind == FileKind::snapshot ? name.index : Index());
+        add_of_all(is_unread_ ? kUnread : "neither of its seals is whole");
       }
       return;
     }
-    const bool being_sealed = !first && first.error() == segments::DecodeError::empty;
+    // By a node; a file of a backup has no name until it is whole.
+    const bool being_sealed =
+        !first && first.error() == segments::DecodeError::empty && last->stamp.node != NodeId();
     SealedFile sealed{first ? *first : *last, {}};
     sealed.seal.offset = 0;
     sealed.seal_is_damaged = !being_sealed && (!first || !last);
@@ -86,6 +86,7 @@ class Inspection {
   // Between the segments of one partition. Some may hold what another one has, too: one was made for a gap, and then the damaged one
   // before it anew, with more than it had been cut down to.
   void look_for_gaps() {
+    is_unread_ = false;
     const Seal* before = nullptr;
     for (const SealedFile& file : found_.files) {
       const segments::Summary& summary = file.seal.summary;
@@ -108,15 +109,21 @@ class Inspection {
   }
 
  private:
+  std::optional<Bytes> read(const File& file, std::uint64_t at, std::uint64_t bytes) {
+    auto content = file.read(at, bytes);
+    is_unread_ = is_unread_ || !content;
+    return content;
+  }
+
   // A snapshot that comes from another node.
-  static bool is_draft(const OpenFile& file, std::uint64_t at) {
-    const auto sector = file.read(at, kSectorBytes);
+  bool is_draft(const File& file, std::uint64_t at) {
+    const auto sector = read(file, at, kSectorBytes);
     return sector && segments::decode_draft(sector->span()).has_value();
   }
 
-  std::expected<Seal, segments::DecodeError> seal_in(const OpenFile& file, std::uint64_t at,
+  std::expected<Seal, segments::DecodeError> seal_in(const File& file, std::uint64_t at,
                                                      std::uint64_t bytes) {
-    const auto sector = file.read(at, kSectorBytes);
+    const auto sector = read(file, at, kSectorBytes);
     found_.bytes += kSectorBytes;
     if (!sector) return std::unexpected(segments::DecodeError::damaged);
     auto seal = segments::decode_seal(sector->span());
@@ -126,10 +133,10 @@ class Inspection {
     return seal;
   }
 
-  void read_blocks(const OpenFile& file, SealedFile& sealed) {
+  void read_blocks(const File& file, SealedFile& sealed) {
     const Seal& seal = sealed.seal;
     const segments::Summary& summary = seal.summary;
-    const auto bytes = file.read(seal.index_at(), seal.index_bytes());
+    const auto bytes = read(file, seal.index_at(), seal.index_bytes());
     found_.bytes += seal.index_bytes();
     auto index =
         bytes ? segments::decode_index(seal, bytes->span()) : std::unexpected(segments::DecodeError::damaged);
@@ -158,11 +165,11 @@ class Inspection {
   }
 
   // Blocks lie one behind the other, and each says how long it is. The seal tells whether that comes to the same index.
-  std::optional<std::vector<BlockPlace>> index_by_blocks(const OpenFile& file, const Seal& seal) {
+  std::optional<std::vector<BlockPlace>> index_by_blocks(const File& file, const Seal& seal) {
     std::vector<BlockPlace> blocks;
     std::uint64_t at = kSectorBytes;
     while (blocks.size() < seal.summary.blocks && at + segments::kBlockHeadBytes <= seal.index_at()) {
-      const auto bytes = file.read(at, segments::kBlockHeadBytes);
+      const auto bytes = read(file, at, segments::kBlockHeadBytes);
       const auto head = bytes ? segments::decode_block_head(bytes->span())
                               : std::unexpected(segments::DecodeError::damaged);
       if (!head) return std::nullopt;
@@ -174,86 +181,66 @@ class Inspection {
   }
 
   // nullptr: the block is what was written, and so is every payload in it.
-  const char* problem_with(const OpenFile& file, const segments::Summary& summary, const BlockPlace& place) {
-    const auto block = file.read(place.at, place.bytes);
+  const char* problem_with(const File& file, const segments::Summary& summary, const BlockPlace& place) {
+    const auto block = read(file, place.at, place.bytes);
     found_.bytes += place.bytes;
-    if (!block) return "it cannot be read";
+    if (!block) return kUnread;
     const auto entries = unpack(*block, summary, place, decompressor_);
     return entries ? nullptr : entries.error();
   }
 
   void add(std::string verdict, std::optional<std::uint32_t> block, Index first, Index last) {
     found_.findings.push_back(
-        {text_of(name_), block, std::move(verdict), name_.group, name_.kind, first, last});
+        {text_of(name_), block, std::move(verdict), name_.group, name_.kind, first, last, is_unread_});
+  }
+
+  // Nothing is known of the file but its name.
+  void add_of_all(std::string verdict) {
+    add(std::move(verdict), std::nullopt, name_.index,
+        name_.kind == FileKind::snapshot ? name_.index : Index());
   }
 
   SealedDirectory& found_;
   bool content_;
   FileName name_;
+  bool is_unread_ = false;  // a part of that file
   std::set<FileName> going_;
   segments::Decompressor decompressor_;
 };
 
 }  // namespace
 
-std::expected<SealedDirectory, std::string> read_sealed_files(const std::string& directory, bool content) {
-  std::error_code error;
-  std::vector<std::pair<FileName, std::uint64_t>> names;
+std::expected<SealedDirectory, std::string> read_sealed_files(Files& files, bool content) {
+  const auto listed = files.list();
+  if (!listed) return std::unexpected(files.path() + ": " + listed.error().message());
+  std::set<FileName> names;
   SealedDirectory found;
   Inspection inspection(found, content);
-  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
-       it.increment(error)) {
-    const std::string text = it->path().filename().string();
+  for (const std::string& text : *listed) {
     if (const auto successor = segments::successor_from(text)) {
       ++found.unfinished;
       inspection.going(*successor);
     }
-    const auto name = segments::name_from(text);
-    if (!name) continue;
-    std::error_code gone;
-    const std::uint64_t bytes = it->file_size(gone);
-    if (!gone) names.emplace_back(*name, bytes);
+    if (const auto name = segments::name_from(text)) names.insert(*name);
   }
-  if (error) return std::unexpected(directory + ": " + error.message());
-  std::ranges::sort(names);
-  for (const auto& [name, bytes] : names) {
-    if (bytes < kSectorBytes) {
-      ++found.unfinished;
-    } else {
-      inspection.look_at((std::filesystem::path(directory) / text_of(name)).string(), name, bytes);
-    }
-  }
+  for (const FileName& name : names) inspection.look_at(files.open(text_of(name), Files::Access::read), name);
   inspection.look_for_gaps();
   return found;
 }
 
-class SegmentReader::Source {
- public:
-  Source(const std::string& path, const FileName& name) : name_(name), file_(path) {}
-  const FileName& name() const { return name_; }
-  const OpenFile& file() const { return file_; }
-
- private:
-  FileName name_;
-  OpenFile file_;
-};
-
-SegmentReader::SegmentReader(std::string directory) : directory_(std::move(directory)) {}
-SegmentReader::~SegmentReader() = default;
-
-SegmentReader::Source& SegmentReader::source_of(const SealedFile& file) {
-  const FileName name = file.seal.summary.name();
-  if (!source_ || source_->name() != name) {
-    source_ = std::make_unique<Source>((std::filesystem::path(directory_) / text_of(name)).string(), name);
-  }
-  return *source_;
+std::expected<SealedDirectory, std::string> read_sealed_files(const std::string& directory, bool content) {
+  RealFiles files(directory);
+  return read_sealed_files(files, content);
 }
 
 std::expected<Bytes, std::string> SegmentReader::read_stored(const SealedFile& file, std::uint32_t block) {
   const BlockPlace& place = file.blocks.at(block);
-  const OpenFile& from = source_of(file).file();
-  auto stored = from.good() ? from.read(place.at, place.bytes) : std::nullopt;
-  if (!stored) return std::unexpected("it cannot be read");
+  if (!open_ || open_name_ != file.seal.summary.name()) {
+    open_name_ = file.seal.summary.name();
+    open_ = files_.open(text_of(open_name_), Files::Access::read).value_or(nullptr);
+  }
+  auto stored = open_ ? open_->read(place.at, place.bytes) : std::nullopt;
+  if (!stored) return std::unexpected(kUnread);
   return std::move(*stored);
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "harness/process/files.h"
 #include "node/segments/block.h"
 #include "node/segments/format.h"
 
@@ -22,12 +23,15 @@ struct SealedFinding {
   std::string verdict;                 // a few words
   GroupId group;
   segments::FileKind kind{};
-  Index first;  // entries that cannot be read; both 0: none
-  Index last;   // 0, with a first one: nobody knows how far
+  Index first;             // entries that cannot be read; both 0: none
+  Index last;              // 0, with a first one: nobody knows how far
+  bool is_unread = false;  // opening or reading has failed: what lies there may be whole
 };
 
 // The verdict of a file that others around it say there was.
 inline constexpr const char* kNoSuchFile = "there is no such file";
+// Of a block or a file: the device has failed.
+inline constexpr const char* kUnread = "it cannot be read";
 
 struct SealedFile {
   segments::Seal seal;
@@ -47,14 +51,15 @@ struct SealedDirectory {
 inline constexpr const char* kBackupManifest = "backup.json";
 
 // Seals and indexes; with `content` every block, too. An error is a sentence.
+[[nodiscard]] std::expected<SealedDirectory, std::string> read_sealed_files(Files& files, bool content);
+// Of a real directory.
 [[nodiscard]] std::expected<SealedDirectory, std::string> read_sealed_files(const std::string& directory,
                                                                             bool content);
 
 // The blocks of segments, one by one.
 class SegmentReader {
  public:
-  explicit SegmentReader(std::string directory);
-  ~SegmentReader();
+  explicit SegmentReader(Files& files) : files_(files) {}
 
   // Checked in full; else what is wrong with it, in a few words. Requires one of the file's blocks.
   [[nodiscard]] std::expected<segments::EntryBlock, std::string> read(const SealedFile& file,
@@ -63,12 +68,10 @@ class SegmentReader {
   [[nodiscard]] std::expected<Bytes, std::string> read_stored(const SealedFile& file, std::uint32_t block);
 
  private:
-  class Source;
-  Source& source_of(const SealedFile& file);
-
-  std::string directory_;
+  Files& files_;
   segments::Decompressor decompressor_;
-  std::unique_ptr<Source> source_;  // the file that was read last
+  std::unique_ptr<File> open_;  // the file that was read last
+  segments::FileName open_name_;
 };
 
 }  // namespace reel::harness

@@ -18,6 +18,6 @@ struct SealedRepair {
 // cluster's, at which a node refuses to start, get a name that it does not look at. With `dry` it is only said. An error is a
 // sentence.
 [[nodiscard]] std::expected<std::vector<SealedRepair>, std::string> repair_sealed_files(
-    const std::string& directory, const SealedDirectory& found, const segments::Stamp& owner, bool dry);
+    Files& files, const SealedDirectory& found, const segments::Stamp& owner, bool dry);
 
 }  // namespace reel::harness

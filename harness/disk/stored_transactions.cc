@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "harness/disk/journal_files.h"
-#include "harness/disk/open_file.h"
+#include "harness/process/real_files.h"
 
 namespace reel::harness {
 namespace {
@@ -26,7 +26,7 @@ void visit_payload(const StoredAt& at, const Bytes& payload, const StoredFilter&
   if (!whole) visitor.on_damage(at, "its transactions are malformed");
 }
 
-std::optional<Bytes> payload_of(const OpenFile& file, const journal::IdentitySector& batch,
+std::optional<Bytes> payload_of(const RealFile& file, const journal::IdentitySector& batch,
                                 const journal::RecordIdentity& record) {
   const auto bytes = file.read(record.body_offset, journal::record_bytes(record.identity.size));
   if (!bytes) return std::nullopt;
@@ -46,10 +46,10 @@ bool may_hold(const StoredFilter& filter, const segments::Position& begin, Index
 
 void visit_journal_transactions(const std::string& directory, const StoredFilter& filter,
                                 const StoredVisitor& visitor) {
-  std::unique_ptr<OpenFile> open;
+  std::unique_ptr<RealFile> open;
   JournalVisitor journal;
   journal.on_file = [&](const std::string& file, const std::optional<journal::FileHeader>& header) {
-    open = std::make_unique<OpenFile>((std::filesystem::path(directory) / file).string());
+    open = std::make_unique<RealFile>((std::filesystem::path(directory) / file).string());
     if (!header) visitor.on_damage({file, 0, {}, {}}, "no whole header: it is being made, or damaged");
   };
   journal.on_batch = [&](const std::string& file, std::uint64_t offset,
@@ -70,7 +70,8 @@ void visit_journal_transactions(const std::string& directory, const StoredFilter
 
 void visit_segment_transactions(const std::string& directory, const SealedDirectory& sealed,
                                 const StoredFilter& filter, const StoredVisitor& visitor) {
-  SegmentReader reader(directory);
+  RealFiles files(directory);
+  SegmentReader reader(files);
   for (const SealedFile& file : sealed.files) {
     const segments::Summary& summary = file.seal.summary;
     if (summary.kind != segments::FileKind::segment || filter.group.value_or(summary.group) != summary.group)

@@ -459,6 +459,24 @@ class Backup(unittest.TestCase):
         self.assertEqual(self.damaged_files(), [])
         self.assertFalse(json.loads((self.backup / "backup.json").read_text())["suspect"])
 
+    def test_what_is_left_of_a_file_is_not_written_over(self):
+        """After a disaster the nightly run meets a new cluster of the same number, and could replace the only copy."""
+        original = self.cluster("original", nodes=1)
+        original.append([b"precious"] * 50)
+        self.admin(original, "backup")
+        segment = min(self.backup.glob("segment-*"))
+        left = segment.read_bytes()[:-1]
+        segment.unlink()
+        segment.symlink_to(segment.name)  # not even root can open it
+        self.refused("check its permissions", "admin", "backup", *original.connect(), "--dir", self.backup)
+        self.assertTrue(segment.is_symlink())
+        segment.unlink()
+        segment.write_bytes(left)
+        successor = self.cluster("successor", number=original.number, nodes=1)
+        successor.append([b"new"])
+        self.refused("came to transaction 50", "admin", "backup", *successor.connect(), "--dir", self.backup)
+        self.assertEqual(segment.read_bytes(), left)
+
     def test_a_group_that_has_read_nothing(self):
         """If it did not come back, retention would drop what it has yet to read."""
         original = self.cluster("original", nodes=1)

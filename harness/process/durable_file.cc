@@ -1,62 +1,50 @@
 #include "harness/process/durable_file.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
+
+#include "harness/process/real_files.h"
 
 namespace reel::harness {
 namespace {
 
-// `file` is what open(2) has just said of `temporary`.
-std::expected<void, std::string> fill_and_rename(int file, const std::string& temporary,
-                                                 const std::filesystem::path& path,
-                                                 const std::vector<std::span<const std::byte>>& parts) {
-  if (file < 0) return std::unexpected(cannot_be(temporary, "made"));
-  bool good = true;
-  for (std::span<const std::byte> rest : parts) {
-    while (good && !rest.empty()) {
-      const ssize_t wrote = ::write(file, rest.data(), rest.size());
-      good = wrote > 0 || (wrote < 0 && errno == EINTR);
-      if (wrote > 0) rest = rest.subspan(static_cast<std::size_t>(wrote));
-    }
+std::error_code fill(File& file, const FileParts& parts) {
+  std::uint64_t at = 0;
+  for (const std::span<const std::byte> part : parts) {
+    if (const std::error_code error = file.write(at, part)) return error;
+    at += part.size();
   }
-  good = good && ::fsync(file) == 0;
-  const std::string why = good ? "" : cannot_be(temporary, "written");
-  ::close(file);
-  if (!good) {
-    ::unlink(temporary.c_str());
-    return std::unexpected(why + ": make room, or give another directory");
+  return file.sync();
+}
+
+// `file` has just been made as `temporary`.
+std::expected<void, std::string> fill_and_rename(Files& files, Files::Opened file,
+                                                 const std::string& temporary, const std::string& name,
+                                                 const FileParts& parts) {
+  if (!file) return std::unexpected(cannot_be(files.path_of(temporary), "made", file.error()));
+  const std::error_code unfilled = fill(**file, parts);
+  file->reset();
+  if (unfilled) {
+    std::ignore = files.remove(temporary);  // it only takes room
+    return std::unexpected(cannot_be(files.path_of(temporary), "written", unfilled) +
+                           ": make room, or give another directory");
   }
-  if (::rename(temporary.c_str(), path.c_str()) != 0)
-    return std::unexpected(cannot_be(path.string(), "made"));
-  return sync_directory(path.parent_path());
+  if (const std::error_code error = files.rename(temporary, name))
+    return std::unexpected(cannot_be(files.path_of(name), "made", error));
+  return sync_directory(files);
 }
 
 }  // namespace
 
-std::string cannot_be(const std::string& path, const char* verb) {
-  return path + " cannot be " + verb + " (" + std::strerror(errno) + ")";
-}
-
-std::expected<void, std::string> sync_directory(const std::string& directory) {
-  const int handle = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool synced = handle >= 0 && ::fsync(handle) == 0;
-  const std::string why = synced ? "" : cannot_be(directory, "synced");
-  if (handle >= 0) ::close(handle);
-  if (!synced) return std::unexpected(why);
+std::expected<void, std::string> sync_directory(Files& files) {
+  if (const std::error_code error = files.sync())
+    return std::unexpected(cannot_be(files.path(), "synced", error));
   return {};
 }
 
-std::expected<void, std::string> write_durably(const std::string& directory, const std::string& name,
-                                               const std::vector<std::span<const std::byte>>& parts,
-                                               unsigned mode) {
-  const std::filesystem::path path = std::filesystem::path(directory) / name;
-  const std::string temporary = path.string() + kUnfinished;
-  const int file = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
-  return fill_and_rename(file, temporary, path, parts);
+std::expected<void, std::string> write_durably(Files& files, const std::string& name,
+                                               const FileParts& parts) {
+  const std::string temporary = name + kUnfinished;
+  return fill_and_rename(files, files.open(temporary, Files::Access::truncate), temporary, name, parts);
 }
 
 std::expected<void, std::string> replace_durably(const std::string& path, std::span<const std::byte> bytes) {
@@ -64,11 +52,13 @@ std::expected<void, std::string> replace_durably(const std::string& path, std::s
   const std::filesystem::path target = weakly_canonical(std::filesystem::absolute(path, error), error);
   if (error) return std::unexpected(path + ": " + error.message());
   const std::filesystem::file_status before = status(target, error);
-  const unsigned mode = exists(before) ? static_cast<unsigned>(before.permissions()) : 0666;
+  RealFiles files(target.parent_path(), exists(before) ? static_cast<unsigned>(before.permissions()) : 0666);
+  const std::string name = target.filename();
   for (std::uint64_t number = 1;; ++number) {
-    const std::string temporary = target.string() + kUnfinished + std::to_string(number);
-    const int file = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-    if (file >= 0 || errno != EEXIST) return fill_and_rename(file, temporary, target, {bytes});
+    const std::string temporary = name + kUnfinished + std::to_string(number);
+    Files::Opened file = files.open(temporary, Files::Access::create);
+    if (file || file.error() != std::errc::file_exists)
+      return fill_and_rename(files, std::move(file), temporary, name, {bytes});
   }
 }
 

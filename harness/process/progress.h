@@ -10,4 +10,8 @@ void show(const std::string& line);
 // Nothing takes its place.
 void show_done();
 
+// For code that simulated runs use, too: show, or show_nothing.
+using ShowProgress = void (*)(const std::string& line);
+inline void show_nothing(const std::string&) {}
+
 }  // namespace reel::harness

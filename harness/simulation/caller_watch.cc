@@ -2,13 +2,10 @@
 
 #include <algorithm>
 
+#include "harness/simulation/workloads/patience.h"
+
 namespace reel::harness {
 namespace {
-
-io::Duration doubled(io::Duration span, std::size_t times) {
-  constexpr std::size_t kTimesMax = 20;  // beyond the end of any run
-  return {span.ns << std::min(times, kTimesMax)};
-}
 
 io::Duration pause_after(std::uint32_t failures, const Pace& pace) {
   return std::min(pace.backoff_max, doubled(pace.backoff_min, failures - 1));

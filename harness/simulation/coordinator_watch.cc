@@ -120,7 +120,12 @@ const char* CoordinatorWatch::Tenure::applied(const cluster::Command& command, i
       return "a share is taken from a member that may still read it";
   } else if (const auto* report = std::get_if<cluster::Report>(&command)) {
     if (report->call.verb == ReaderGroupCall::Verb::report) return nullptr;
-    silent_since_.erase({report->call.name, report->call.member});
+    const Member member{report->call.name, report->call.member};
+    silent_since_.erase(member);
+    // Who asks for less patience gives up the rest of its lease.
+    const auto lease = member_leases_.find(member);
+    if (report->call.verb == ReaderGroupCall::Verb::join && lease != member_leases_.end())
+      lease->second = std::min(lease->second, now + report->call.patience);
   }
   if (may_change_heirs(command)) awaited_since_.clear();
   return nullptr;

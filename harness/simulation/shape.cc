@@ -425,7 +425,7 @@ void draw_machines(Draw& draw, const SimulationOptions& options, Shape& shape) {
 void draw_backups(Draw& draw, const SimulationOptions& options, Shape& shape) {
   if (options.workload != Workload::backups) return;
   shape.backup_generations = static_cast<std::uint32_t>(draw.range(Place::backup_generations, 1, 2));
-  shape.backup_runs = static_cast<std::uint32_t>(draw.range(Place::backup_runs, 1, 4));
+  shape.backup_runs = static_cast<std::uint32_t>(draw.range(Place::backup_runs, 1, 8));
   shape.node.group.compactor.segment_bytes = draw.log_range(Place::backup_segment, 1u << 9, 1u << 14);
   shape.node.group.compactor.growth_per_snapshot = 1;
 }

@@ -355,6 +355,10 @@ void Simulation::add_backup_client() {
   plan.runs = shape_.backup_runs;
   const std::uint32_t steps = backup_steps(plan.generations, plan.runs);
   plan.think_mean = shape_.storm / (2 * std::int64_t{steps});
+  plan.is_allowed = [this](sim::FaultKind kind) {
+    return options_.setting != Setting::calm && !faults_->healed() &&
+           (!options_.faults || std::ranges::count(*options_.faults, kind) > 0);
+  };
   backup_memory_ = std::make_unique<BackupMemory>();
   if (!takes_part(plan.self)) backup_memory_->steps = steps;
   add_client(

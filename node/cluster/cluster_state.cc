@@ -240,7 +240,8 @@ void ClusterState::apply(const Report& command) {
   digest_ = hasher.value();
   if (call.verb == ReaderGroupCall::Verb::report) return;
   if (call.verb == ReaderGroupCall::Verb::join) {
-    const bool fresh = !group.members().contains(call.member);
+    const auto known = group.members().find(call.member);
+    const bool fresh = known == group.members().end() || known->second != call.patience;
     if (group.join(call.member, call.patience) && fresh) joined_.push_back({call.name, call.member});
   } else {
     group.leave(call.member);

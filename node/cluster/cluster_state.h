@@ -110,7 +110,7 @@ class ClusterState final : public node::BuiltInMachine {
     std::string name;
     MemberId member;
   };
-  // Whom the newest entry made members.
+  // Whom the newest entry made members, or gave another patience.
   const std::vector<Joined>& joined() const { return joined_; }
 
   // As far as commands told: 0 before the first.

@@ -273,14 +273,13 @@ void Coordinator::follow(Answers& out) {
   leads_ = false;
 }
 
-// Of a member; one that joins is listened for as soon as it is one (wake).
+// Of a member; one that joins is listened for as soon as it is one (wake). Another patience counts from then, too: the call may be refused.
 void Coordinator::hear(const ReaderGroupCall& call, const io::Now& now) {
   const ReaderGroup* group = state_.find(call.name);
   if (group == nullptr) return;
   const auto member = group->members().find(call.member);
   if (member == group->members().end()) return;
-  const bool joins = call.verb == ReaderGroupCall::Verb::join;
-  silences_.set({call.name, call.member}, now.monotonic + (joins ? call.patience : member->second));
+  silences_.set({call.name, call.member}, now.monotonic + member->second);
 }
 
 // Partitions that wait to be released, from when this was noticed.

@@ -147,6 +147,21 @@ TEST_F(CoordinatorTest, AJoiningThatTakesLongerThanPatienceIsWatchedAllTheSame) 
   EXPECT_TRUE(coordinator.state().find("g")->members().empty());
 }
 
+TEST_F(CoordinatorTest, OfTwoJoiningsUnderWayTheLastPatienceCounts) {
+  // The member would be put out within the lease that it was told of.
+  join(1, kAnn, io::seconds(1));
+  propose();
+  join(2, kAnn, io::seconds(5));
+  commit();
+  settle();
+  pass(io::seconds(4));
+  settle();
+  EXPECT_TRUE(coordinator.state().find("g")->members().contains(kAnn));
+  pass(io::seconds(1));
+  settle();
+  EXPECT_TRUE(coordinator.state().find("g")->members().empty());
+}
+
 TEST_F(CoordinatorTest, GoesOnFromAStateThatWasLoaded) {
   // A leader that began with a snapshot would not know of members whose joining it never applied, and never put them out.
   join(1, kAnn);

@@ -2,12 +2,9 @@
 
 #include <algorithm>
 
-#include "harness/backup/entries.h"
-#include "harness/backup/marks.h"
-#include "harness/backup/new_entries.h"
-#include "harness/backup/partition_restore.h"
+#include "harness/backup/restorable.h"
 #include "harness/process/refusal.h"
-#include "harness/simulation/workloads/client_choices.h"
+#include "harness/simulation/workloads/backup_store.h"
 #include "sim/fiber.h"
 
 namespace reel::harness {
@@ -16,10 +13,7 @@ namespace {
 enum : std::uint32_t { kBackupDraw = 90 };
 // No command gives up on a cluster sooner.
 constexpr io::Duration kLeastPatience = io::seconds(30);
-
-std::span<const Bytes> without_base(std::span<const Bytes> entries) {
-  return entries.subspan(!entries.empty() && log::base_in(header_of(entries.front())) ? 1 : 0);
-}
+constexpr io::ClusterId kCopiedCluster{1};
 
 class BackupClient final : public BlockingCalls {
  public:
@@ -35,7 +29,8 @@ class BackupClient final : public BlockingCalls {
   void on_start() override { fiber_.resume(); }
   void on_reply(io::CallId call, io::Parcel body) override {
     const auto* error = body.is<ClientReply>() ? std::get_if<CallError>(&body.get<ClientReply>()) : nullptr;
-    if (error != nullptr && error->code == ErrorCode::truncated) hear_of_dropped(TxnId(error->limit));
+    if (error != nullptr && error->code == ErrorCode::truncated && copying_)
+      store().watch().dropped(*copying_, TxnId(error->limit));
     BlockingCalls::on_reply(call, std::move(body));
   }
 
@@ -62,106 +57,136 @@ class BackupClient final : public BlockingCalls {
   std::uint32_t some_bytes() { return 1u << (16 - choices_.below(11)); }
   GroupId last_group() const { return GroupId(kCopiedPartitions * (plan_.generations + 1)); }
 
+  BackupStore& store() {
+    if (!memory_.store) memory_.store = std::make_unique<BackupStore>(oracles_, choices_, plan_.is_allowed);
+    return *memory_.store;
+  }
+
   void run() {
+    store().after_command();  // of the life before
     while (memory_.steps < backup_steps(plan_.generations, plan_.runs)) {
       sleep(choices_.pause(plan_.think_mean), "");
-      const io::Instant begun = now().monotonic;
-      try {
-        step();
-        ++memory_.steps;
-      } catch (const CommandError& error) {
-        cancel_all();
-        if (!gives_up_backup() && now().monotonic - begun < kLeastPatience)
-          return oracles_.complain("client-refused", error.text);
+      while (!step()) {
+        if (is_refused_) return;
+        sleep(choices_.pause(plan_.think_mean / 8), "");
       }
-      copying_ = nullptr;
+      if (++memory_.steps % backup_steps(1, plan_.runs) == 0) memory_.store.reset();
     }
   }
 
-  void step() {
+  // False: it is to be done again.
+  bool step() {
     const std::uint32_t generation = memory_.steps / backup_steps(1, plan_.runs);
     const std::uint32_t within = memory_.steps % backup_steps(1, plan_.runs);
-    std::set<GroupId> sources;
-    for (std::uint32_t i = 0; i < kCopiedPartitions; ++i)
-      sources.emplace(last_group().value - generation * kCopiedPartitions - i);
+    PartitionChoice sources;
+    for (std::uint32_t i = 1; i <= kCopiedPartitions; ++i)
+      sources.only.push_back(last_group().value - generation * kCopiedPartitions - i);
     BackupQuestions cluster(*this, some_bytes());
-    if (within < plan_.runs) return back_up(cluster, sources);
-    for (const GroupId source : sources) {
-      const GroupId target(source.value - kCopiedPartitions);
-      if (within == plan_.runs) {
-        restore(cluster, memory_.partitions.at(source), target);
-      } else {
-        repeat_requests(cluster, target);
+    if (within < plan_.runs) return back_up(cluster, sources, within + 1 == plan_.runs);
+    return command([&] {
+      for (const GroupId source : sources.groups(last_group().value)) {
+        const GroupId target(source.value - kCopiedPartitions);
+        if (within == plan_.runs) {
+          restore(cluster, source, target);
+        } else {
+          repeat_requests(cluster, target);
+        }
       }
+    });
+  }
+
+  // False: it was killed, or has refused.
+  bool command(const std::function<void()>& body) {
+    const io::Instant begun = now().monotonic;
+    std::string refusal;
+    store().maybe_arm();
+    try {
+      body();
+      store().after_command();
+      return true;
+    } catch (const CommandError& error) {
+      refusal = error.text;
+    } catch (const SimulatedFiles::Killed&) {
+      oracles_.mark("client.backup_killed");
     }
+    cancel_all();
+    const std::optional<GroupId> copied = std::exchange(copying_, std::nullopt);
+    const bool was_struck = store().after_command();
+    // Whoever obeys would lose what is sound.
+    if (!store().watch().is_damaged() && refusal.contains(": remove "))
+      oracles_.complain("client-refused", "an operator is told to remove a sound file; " + refusal);
+    is_refused_ = !was_struck && !(copied && gives_up_backup(*copied)) && !store().follow_advice() &&
+                  now().monotonic - begun < kLeastPatience;
+    if (is_refused_) oracles_.complain("client-refused", refusal);
+    return false;
   }
 
   // ---- backup
 
-  void back_up(BackupQuestions& cluster, const std::set<GroupId>& sources) {
+  // What the last run leaves is restored, damaged or not, unless that is refused.
+  bool back_up(BackupQuestions& cluster, PartitionChoice sources, bool is_last) {
+    store().maybe_damage();
+    if (choices_.one_in(3)) store().follow_advice();
+    if (!is_last && !store().waits_for_a_run() && choices_.one_in(6))
+      sources.except.push_back(sources.only[choices_.below(sources.only.size())]);
+    if (!command([&] { copy(cluster, sources); })) return false;
+    if (!is_last || open_for_restoring(store().files(), false, show_nothing)) return true;
+    store().follow_advice();
+    return false;
+  }
+
+  void copy(BackupQuestions& cluster, const PartitionChoice& sources) {
+    BackupWatch& watch = store().watch();
     const auto begun = oracles_.backups().now();
-    const auto kept = cluster.ask<RetentionResult>(RetentionCall{}, "partitions").partitions;
-    const Cut cut = MarkReader(*this).read(sources);
-    if (cut.one_moment) judge(oracles_.backups().of_one_moment(cut.marks));
-    for (const auto& [group, until] : cut.marks) {
-      BackupMemory::Partition& backup = memory_.partitions[group];
-      copying_ = &backup;
-      copy(cluster, group, kept.at(group.value - 1).low_water, until);
-      judge(oracles_.backups().copied(
-          group, {without_base(backup.entries), *backup.first, until, begun, backup.dropped_before}));
-      if (!choices_.one_in(4)) continue;
+    const auto before = open_for_writing(store().files(), kCopiedCluster);
+    if (!before) refuse(before.error());
+    const BackupExtent extent = extent_of(cluster, sources);
+    if (extent.manifest.one_moment) judge(oracles_.backups().of_one_moment(extent.ends));
+    BackupRun run(cluster, *before, extent, {kCopiedCluster, show_nothing, store().sizes()});
+    for (const auto& [group, until] : extent.ends) {
+      const TxnId low_water = extent.low_water.at(group);
+      if (!before->segments.contains(group) && low_water > TxnId()) watch.dropped(group, low_water);
+      copying_ = group;
+      run.copy(group);
+    }
+    copying_.reset();
+    watch.finishing(run.manifest(), extent.ends, begun);
+    run.finish();
+    watch.finished();
+    run.check();
+    if (store().waits_for_a_run()) {
+      oracles_.mark("client.backup_mended");
+      watch.mended();
+    }
+    for (const auto& [group, until] : extent.ends) {
+      if (!choices_.one_in(plan_.runs + 2)) continue;
       // What is safe may go: the next run begins at the very edge of history.
       const HistoryLimits limits{.age_max = {}, .before = until};
       static_cast<void>(cluster.ask<RetentionResult>(RetentionCall{group, limits}, "retention"));
     }
   }
 
-  void copy(BackupQuestions& cluster, GroupId group, TxnId low_water, TxnId until) {
-    BackupMemory::Partition& backup = *copying_;
-    if (!backup.first && low_water > TxnId()) hear_of_dropped(low_water);
-    if (without_base(backup.entries).empty()) backup.entries.clear();
-    const auto last = backup.entries.empty() ? std::nullopt : std::optional(backup.entries.back());
-    const HighWaterResult end = cluster.high_water(group);
-    NewEntries entries(
-        cluster, group,
-        {last, backup.first.value_or(low_water), backup.first.has_value(), until, end.applied});
-    while (auto entry = entries.next()) {
-      backup.entries.push_back(std::move(*entry));
-      backup.first = entries.first();
-    }
-    backup.first = entries.first();
-    backup.until = until;
-    backup.opened_max = end.session_index();
-  }
-
-  void hear_of_dropped(TxnId before) {
-    if (copying_ != nullptr) copying_->dropped_before = std::max(copying_->dropped_before, {before});
-  }
-
   // If retention has overtaken it: the next run begins another one.
-  bool gives_up_backup() {
-    if (copying_ == nullptr) return false;
-    const TxnId end = copying_->entries.empty() ? TxnId() : end_of(header_of(copying_->entries.back()));
-    if (copying_->dropped_before <= end) return false;
+  bool gives_up_backup(GroupId group) {
+    const auto backup = open_backup(store().files());
+    if (!backup || !store().watch().is_overtaken(*backup, group, oracles_.backups())) return false;
     oracles_.mark("client.backup_overtaken");
-    *copying_ = {};
+    memory_.store.reset();
     return true;
   }
 
   // ---- restore
 
-  void restore(BackupQuestions& cluster, const BackupMemory::Partition& backup, GroupId target) {
-    const auto open = [&backup](TxnId from) {
-      std::span<const Bytes> rest = backup.entries;
-      while (from > TxnId() && !rest.empty() && end_of(header_of(rest.front())) <= from)
-        rest = rest.subspan(1);
-      return [rest, at = std::size_t{0}]() mutable {
-        return at < rest.size() ? std::optional(rest[at++]) : std::nullopt;
-      };
-    };
-    PartitionRestore(cluster, target, {open, backup.until, backup.opened_max, some_bytes()}).run();
-    judge(oracles_.backups().restored(target, without_base(backup.entries)));
-    oracles_.mark(backup.first == TxnId() ? "client.restored" : "client.restored_without_beginning");
+  void restore(BackupQuestions& cluster, GroupId original, GroupId target) {
+    const auto backup = open_for_restoring(store().files(), false, show_nothing);
+    if (!backup) refuse(backup.error());
+    const TxnId until = memory_.restored[original] = ends_of(*backup, false).at(original);
+    PartitionRestore::Source source = source_of(*backup, original, until, show_nothing);
+    source.call_bytes = some_bytes();
+    PartitionRestore(cluster, target, std::move(source)).run();
+    judge(oracles_.backups().restored(target, restored_entries(*backup, original)));
+    oracles_.mark(backup->promised(original).value().first > TxnId() ? "client.restored_without_beginning"
+                                                                     : "client.restored");
   }
 
   // What the logs that this one comes from have committed, dropped or not. Each session was drawn as late as it can have been.
@@ -171,7 +196,7 @@ class BackupClient final : public BlockingCalls {
     for (GroupId group = last_group(); group > target; group = GroupId(group.value - 1)) {
       if ((group.value - target.value) % kCopiedPartitions != 0) continue;
       for (const auto& applied : oracles_.backups().log(group)) {
-        if (applied.next > memory_.partitions.at(group).until) break;
+        if (applied.next > memory_.restored.at(group)) break;
         const log::EntryView entry = log::parse_entry(applied.payload.span()).value();
         for (const log::SectionView& section : entry.sections)
           opened.try_emplace(section.header.session, applied.index.value - 1);
@@ -220,11 +245,15 @@ class BackupClient final : public BlockingCalls {
   BackupMemory& memory_;
   Oracles& oracles_;
   ClientChoices choices_;
-  BackupMemory::Partition* copying_ = nullptr;
-  sim::Fiber fiber_;  // last: while it is unwound, the rest is still there
+  std::optional<GroupId> copying_;
+  bool is_refused_ = false;  // without a reason
+  sim::Fiber fiber_;         // last: while it is unwound, the rest is still there
 };
 
 }  // namespace
+
+BackupMemory::BackupMemory() = default;
+BackupMemory::~BackupMemory() = default;
 
 std::unique_ptr<io::Host> make_backup_client(io::Ports& ports, const BackupPlan& plan, BackupMemory& memory,
                                              Oracles& oracles, sim::Decisions& decisions) {

@@ -1,34 +1,35 @@
 // An operator who copies two partitions in some runs and restores them into two empty ones, by the code of `reel admin backup` and
-// `restore`; only the files are memory. Then requests of the old logs are repeated in the new ones, before and after new sessions
+// `restore`, with files (backup_store.h). Then requests of the old logs are repeated in the new ones, before and after new sessions
 // have pushed theirs out. What was restored may be copied and restored again: a second generation.
 //
 // Others write to the last two partitions. Each generation lies two below the one before, so the last has the cluster's own.
-// Whatever a crash interrupts is begun again, as one would with the commands.
+// Whatever a fault interrupts is begun again, as one would with the commands. A refusal needs a reason (oracle `client-refused`):
+// a fault, damage that nobody has seen to, or retention; and what it advises must help.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <vector>
 
 #include "harness/simulation/oracles.h"
 #include "sim/decisions.h"
+#include "sim/fault_kind.h"
 
 namespace reel::harness {
 
 inline constexpr std::uint32_t kCopiedPartitions = 2;
 
+class BackupStore;
+
 // Survives the client's crashes.
 struct BackupMemory {
-  struct Partition {
-    std::vector<Bytes> entries;
-    std::optional<TxnId> first;  // as a run has said
-    TxnId until;                 // of the last run
-    Index opened_max;            // likewise
-    std::optional<TxnId> dropped_before;
-  };
-  std::map<GroupId, Partition> partitions;
-  std::uint32_t steps = 0;  // that are done
+  BackupMemory();
+  ~BackupMemory();
+  std::unique_ptr<BackupStore> store;  // of this generation
+  std::map<GroupId, TxnId> restored;   // of each original: up to where
+  std::uint32_t steps = 0;             // that are done
   std::uint64_t draws = 0;
 };
 
@@ -38,6 +39,7 @@ struct BackupPlan {
   std::uint32_t generations = 1;
   std::uint32_t runs = 1;  // of the backup, in each
   io::Duration think_mean;
+  std::function<bool(sim::FaultKind)> is_allowed;  // now, for its files
 };
 
 // Runs, a restore and repeated requests, for each generation.

@@ -19,9 +19,8 @@ void SubmitWatch::executed(const client::View& view, TxnId next, io::Instant now
     oracles_.mark("submit.executed_again");
     demand(view.refusal->code != RefusalCode::conflict || next > view.refusal->id, "submit-view",
            "a submit is executed again before its view holds the transaction that refused it");
-    const io::Duration doubled{options_.retry_min.ns << std::min(refusals_, 20u)};
-    demand(now >= executed_at_ + std::min(doubled, options_.retry_max) / 2, "submit-attempts",
-           "a submit is executed again too soon");
+    demand(now >= executed_at_ + std::min(doubled(options_.retry_min, refusals_), options_.retry_max) / 2,
+           "submit-attempts", "a submit is executed again too soon");
     demand(++refusals_ < refusals_max_, "submit-attempts", "a submit is executed more often than it may be");
   }
   demand(view.attempt == ++attempts_, "submit-attempts", "attempts are not numbered 1, 2, 3");

@@ -12,7 +12,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <optional>
 
 #include "harness/simulation/oracles.h"
 #include "node/client/submitter.h"
