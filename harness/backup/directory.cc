@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <span>
+#include <utility>
 
 #include "harness/disk/sealed_repair.h"
 #include "harness/process/durable_file.h"
@@ -51,23 +52,37 @@ std::string checksum_of(ordered_json json) {
   return fmt::format("{:016x}", io::digest64(std::as_bytes(std::span(text))));
 }
 
+struct NoSuchNumber {};
+
+// The library would cast whatever number is there.
+template <class Number>
+Number number(const ordered_json& json) {
+  if (!json.is_number_unsigned() || !std::in_range<Number>(json.get<std::uint64_t>())) throw NoSuchNumber{};
+  return json.get<Number>();
+}
+
+// Of a field that earlier versions did not write.
+std::uint64_t number_or_zero(const ordered_json& json, const char* key) {
+  return json.contains(key) ? number<std::uint64_t>(json[key]) : 0;
+}
+
 // Of anything that claims to be one.
 std::optional<BackupManifest> manifest_from(const ordered_json& json) {
   try {
     BackupManifest manifest;
-    manifest.cluster = json.at("cluster").get<std::uint64_t>();
-    manifest.partitions = json.at("partitions").get<std::uint32_t>();
-    manifest.forced_at_s = json.at("forced_at_s").get<std::uint32_t>();
+    manifest.cluster = number<std::uint64_t>(json.at("cluster"));
+    manifest.partitions = number<std::uint32_t>(json.at("partitions"));
+    manifest.forced_at_s = number<std::uint32_t>(json.at("forced_at_s"));
     manifest.one_moment = json.value("one_moment", false);
-    manifest.opened_max = Index(json.value("opened_max", std::uint64_t{0}));
+    manifest.opened_max = Index(number_or_zero(json, "opened_max"));
     manifest.suspect = json.value("suspect", false);
     const auto known = [&](std::uint32_t partition) { return partition < manifest.partitions; };
     bool sound = manifest.cluster != 0 && manifest.partitions > 0 && manifest.partitions <= kGroupsMax;
     for (const ordered_json& one : json.at("copied")) {
-      const auto partition = one.at("partition").get<std::uint32_t>();
-      const CopiedRange range{TxnId(one.value("first_transaction", std::uint64_t{0})),
-                              TxnId(one.at("next_transaction").get<std::uint64_t>()),
-                              Index(one.value("last_entry", std::uint64_t{0}))};
+      const auto partition = number<std::uint32_t>(one.at("partition"));
+      const CopiedRange range{TxnId(number_or_zero(one, "first_transaction")),
+                              TxnId(number<std::uint64_t>(one.at("next_transaction"))),
+                              Index(number_or_zero(one, "last_entry"))};
       sound = sound && known(partition) && range.first <= range.next;
       // They came together, and a name may rot, too.
       sound = sound && one.contains("last_entry") == json.contains("checksum");
@@ -75,14 +90,16 @@ std::optional<BackupManifest> manifest_from(const ordered_json& json) {
     }
     for (const ordered_json& one : json.at("readers")) {
       manifest.readers.push_back({one.at("group").get<std::string>(),
-                                  one.at("partition").get<std::uint32_t>(),
-                                  TxnId(one.at("next_transaction").get<std::uint64_t>())});
+                                  number<std::uint32_t>(one.at("partition")),
+                                  TxnId(number<std::uint64_t>(one.at("next_transaction")))});
       const ReaderMark& reader = manifest.readers.back();
       sound = sound && known(reader.partition) && cluster::is_reader_group_name(reader.group);
     }
     if (sound) return manifest;
     return std::nullopt;
   } catch (const nlohmann::json::exception&) {
+    return std::nullopt;
+  } catch (const NoSuchNumber&) {
     return std::nullopt;
   }
 }

@@ -64,6 +64,17 @@ TEST_F(BackupOnDisk, AManifestWithoutAChecksumIsRead) {
   EXPECT_EQ(backup.cut(GroupId(1)), TxnId(35));
 }
 
+// Without a checksum, a number that no version writes could be taken for some other one.
+TEST_F(BackupOnDisk, OnlyWholeNumbersInRangeAreRead) {
+  for (const std::string number : {"1000", "1e00", "1.5", "-1", "true", "4294967297"}) {
+    const std::string text =
+        R"({"format": 2, "cluster": 7, "partitions": 1, "readers": [], "copied": [], "forced_at_s": )" +
+        number + "}";
+    ASSERT_TRUE(write_durably(files, kBackupManifest, {std::as_bytes(std::span(text))}));
+    EXPECT_EQ(open_backup(files).has_value(), number == "1000") << number;
+  }
+}
+
 // Whoever runs the command as another user could be told to remove the only copy.
 TEST_F(BackupOnDisk, WhatCannotBeReadIsNotGivenUp) {
   using enum SimulatedFiles::Fault::Kind;

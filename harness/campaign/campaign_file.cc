@@ -86,8 +86,14 @@ bool next_line(std::istream& in, std::string& line) {
 std::expected<CampaignContent, std::string> read_campaign(const std::string& path, CampaignReport so_far) {
   std::ifstream in(path, std::ios::binary);
   if (!in) return std::unexpected(because("read", path));
-  const auto wrong = [&](std::uint64_t number, const std::string& why) {
-    return std::unexpected("'" + path + "', line " + std::to_string(number) + ": " + why);
+  auto content = read_campaign(in, std::move(so_far));
+  if (!content) return std::unexpected("'" + path + "', " + content.error());
+  return content;
+}
+
+std::expected<CampaignContent, std::string> read_campaign(std::istream& in, CampaignReport so_far) {
+  const auto wrong = [](std::uint64_t number, const std::string& why) {
+    return std::unexpected("line " + std::to_string(number) + ": " + why);
   };
   std::string line;
   if (!next_line(in, line)) return wrong(1, "it is no campaign file");

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <expected>
+#include <iosfwd>
 #include <map>
 #include <memory>
 #include <string>
@@ -56,6 +57,8 @@ struct CampaignContent {
 };
 // Adds its runs to those of `so_far`. The error is a sentence that names the line.
 [[nodiscard]] std::expected<CampaignContent, std::string> read_campaign(const std::string& path,
+                                                                        CampaignReport so_far = {});
+[[nodiscard]] std::expected<CampaignContent, std::string> read_campaign(std::istream& in,
                                                                         CampaignReport so_far = {});
 
 class CampaignFile {

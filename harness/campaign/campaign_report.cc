@@ -93,7 +93,7 @@ std::uint64_t CampaignReport::add(const RunRecord& record, std::uint64_t sources
   ++seeds;
   if (record.repeated) ++repeated;
   events += record.events;
-  simulated_ns += record.simulated_ns;
+  simulated_ns += std::min(record.simulated_ns, INT64_MAX - simulated_ns);
   commits += record.commits;
   elections += record.elections;
   commits_of.push_back(record.commits);

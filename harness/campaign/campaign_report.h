@@ -37,7 +37,7 @@ class CampaignReport {
   std::uint64_t failures = 0;  // failing runs
   std::uint64_t repeated = 0;  // runs that were the same a second time
   std::uint64_t events = 0;
-  std::int64_t simulated_ns = 0;
+  std::int64_t simulated_ns = 0;       // stops at 292 years
   std::optional<double> wall_seconds;  // of the campaign that ran last; merged ones have none
   struct Resumed {
     std::uint64_t seeds = 0, failures = 0, events = 0;

@@ -542,6 +542,8 @@ TEST_F(CampaignFiles, RefuseWhatTheyAreNot) {
   EXPECT_NE(refused("no json\n" + good), "");
   EXPECT_NE(refused(good.substr(0, head) + "{\"seed\":1}\n").find("line 2"), std::string::npos);
   EXPECT_NE(refused(good.substr(0, head) + std::string(kRunLineBytesMax + 1, 'x') + "\n"), "");
+  EXPECT_TRUE(refused(good + R"({"seed":1,"chain":"0","events":1,"sim_ns":9223372036854775808})" + "\n")
+                  .contains("sim_ns"));
   const std::string deep = "{\"a\":" + std::string(200'000, '[') + std::string(200'000, ']') + ",\"b\":1}\n";
   EXPECT_NE(refused(deep), "");
   EXPECT_NE(refused(good + deep), "");

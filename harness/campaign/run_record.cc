@@ -195,6 +195,7 @@ std::expected<RunRecord, std::string> RunLineReader::read(std::string_view line)
     record.chain = hex_at(json, "chain");
     record.events = number_at(json, "events");
     record.simulated_ns = static_cast<std::int64_t>(number_at(json, "sim_ns"));
+    if (record.simulated_ns < 0) throw Wrong{"'sim_ns' is beyond the end of any run"};
     record.commits = number_at(json, "commits");
     record.elections = number_at(json, "elections");
     record.repeated = json.contains("repeated");

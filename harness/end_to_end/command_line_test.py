@@ -197,6 +197,13 @@ class Campaigns(Contract):
         self.succeeds("sim", "merge", part, "--partial")
         self.refused(USAGE, "behind `merge`", "sim", "--junit", report, "merge", part)
 
+    def test_a_file_does_not_write_to_the_terminal(self):
+        """A refusal that quotes it could be two lines, or clear the screen."""
+        campaign = self.directory / "strange"
+        self.succeeds(*self.CALM, "--seeds", "1..1", "--file", campaign)
+        campaign.write_text(campaign.read_text().replace('"mode"', r'"a\nb\u001bc"'))
+        self.refused(FINDING, ["'a b c'"], "sim", "merge", campaign)
+
     def test_nothing_is_run_for_nothing(self):
         """Hours could end without a report, or pass because there was no seed or no fault in them."""
         self.refused(FINDING, "cannot write", *self.CALM, "--minutes", 60, "--junit", self.directory / "none" / "report.xml")

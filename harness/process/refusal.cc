@@ -4,14 +4,21 @@
 #include <utility>
 
 namespace reel::harness {
+namespace {
 
-void refuse(std::string text) { throw CommandError{Exit::finding, std::move(text)}; }
-void misuse(std::string text) { throw CommandError{Exit::usage, std::move(text)}; }
+std::string one_line(std::string text) {
+  std::ranges::replace_if(text, [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
+  return text;
+}
+
+}  // namespace
+
+void refuse(std::string text) { throw CommandError{Exit::finding, one_line(std::move(text))}; }
+void misuse(std::string text) { throw CommandError{Exit::usage, one_line(std::move(text))}; }
 
 std::string shown(std::string_view text) {
   constexpr std::size_t kShownBytesMax = 100;
-  std::string line(text.substr(0, kShownBytesMax));
-  std::replace_if(line.begin(), line.end(), [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
+  std::string line = one_line(std::string(text.substr(0, kShownBytesMax)));
   if (text.size() > kShownBytesMax) line += "...";
   return line;
 }

@@ -24,6 +24,7 @@ struct CommandError {
   Exit code;
   std::string text;
 };
+// Control characters become spaces: a part of the text may come from anybody's file.
 [[noreturn]] void refuse(std::string text);
 [[noreturn]] void misuse(std::string text);
 
