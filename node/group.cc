@@ -204,6 +204,7 @@ void Group::handle(raft::SaveHardState& effect, Context& context) {
 
 void Group::handle(raft::Committed& effect, Context& context) {
   note(NoteCommitted{id_, effect.index}, context);
+  campaign_backoff_ = {};
   // What the notice was to tell is told: it is about this commit now.
   io::Instant& notice = deadlines_[slot(raft::Timer::notice)];
   if (notice != io::kNever) notice = context.now.monotonic + notice_delay();
@@ -268,10 +269,23 @@ bool Group::fire_timers(Context& context) {
       run(raft::DiskFailed{}, context);
     }
     deadlines_[i] = io::kNever;
-    run(raft::TimedOut{static_cast<raft::Timer>(i)}, context);
+    time_out(static_cast<raft::Timer>(i), context);
     fired = true;
   }
   return fired;
+}
+
+void Group::time_out(raft::Timer timer, Context& context) {
+  const io::Instant now = context.now.monotonic;
+  if (timer == raft::Timer::election && campaign_backoff_.waits(now) && !core_.faults().empty()) {
+    note(NoteMark{"group.campaign_backs_off"}, context);
+    raft::SetTimer again{timer};
+    return handle(again, context);
+  }
+  const bool waits_for_the_silent = core_.resolving() && misses_a_voter(now);
+  run(raft::TimedOut{timer}, context);
+  if (waits_for_the_silent && core_.role() != Role::leader && !core_.faults().empty())
+    campaign_backoff_.gave_up(now, options_.election_timeout);
 }
 
 // Leadership may have ended in it, and with that the core's part.
@@ -375,6 +389,13 @@ std::vector<NodeId> Group::able_to_lead() const {
     if (is_here && core_.configuration().is_voter(node) && !lacks_space(node)) able.push_back(node);
   }
   return able;
+}
+
+bool Group::misses_a_voter(io::Instant now) const {
+  return std::ranges::any_of(spaces_, [&](const auto& one) {
+    return one.first != core_.options().self && core_.configuration().is_voter(one.first) &&
+           now - one.second.heard >= options_.election_timeout;
+  });
 }
 
 bool Group::collect_durability(Context& context) {

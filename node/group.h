@@ -53,6 +53,7 @@
 #include "node/log/log_state.h"
 #include "node/log/selection.h"
 #include "node/mender.h"
+#include "node/partial_partition.h"
 #include "node/peer_lives.h"
 #include "node/raft/raft.h"
 #include "node/rare.h"
@@ -206,6 +207,8 @@ class Group {
   void transfer(NodeId target, Context& context);
   // Of this partition, if this node leads it: voters that are here, hold all that is committed, and have space for more.
   std::vector<NodeId> able_to_lead() const;
+  // Likewise: some voter has not answered for an election timeout.
+  bool misses_a_voter(io::Instant now) const;
   // When this node became its leader the last time.
   io::Instant leads_since() const { return leads_since_; }
 
@@ -377,6 +380,7 @@ class Group {
   void handle(raft::SnapshotNeeded& effect, Context& context);
   io::Instant next_timer() const;
   bool fire_timers(Context& context);
+  void time_out(raft::Timer timer, Context& context);
   bool end_pause(Context& context);
   void mind_disk(Context& context);
   void mind_silent_disk(Context& context);
@@ -562,6 +566,7 @@ class Group {
   std::array<io::Instant, raft::kTimers> deadlines_;
   io::Instant leads_since_{};
   std::uint64_t elections_timed_ = 0;
+  CampaignBackoff campaign_backoff_;  // since the last commit
   CommitPause pause_;
   HardState noted_;
   Index noted_durable_;

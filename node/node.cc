@@ -329,6 +329,28 @@ void Node::balance(const io::Now& now, Effects& out) {
   }
 }
 
+// partial_partition.h. It needs no timer: a leader has its heartbeats.
+void Node::watch_created_groups(Context& context) {
+  const Group& cluster = *groups_.front();
+  if (cluster.core().role() != Role::leader) return;
+  const io::Instant now = context.now.monotonic;
+  if (stall_patience_.is_time_to_look(now)) {
+    const bool has_stalled = std::ranges::any_of(groups_, [this](const auto& group) {
+      const bool commits = group->core().leader() != NodeId() && group->core().has_committed_in_term();
+      return !commits && cluster_state().configuration_of(group->id()) != nullptr;
+    });
+    stall_patience_.look(has_stalled, cluster.misses_a_voter(now), now, options_.group.election_timeout);
+  }
+  if (!stall_patience_.is_over()) return;
+  const std::vector<NodeId> able = cluster.able_to_lead();
+  if (able.empty()) return;
+  if (context.out.wants_notes) context.out.notes.push_back(NoteMark{"node.hands_over_for_a_stall"});
+  stall_patience_.handed_over();
+  // By lot: two that are both cut off could take turns for ever.
+  const std::uint64_t draw = io::keyed_hash(seed_, {static_cast<std::uint64_t>(now.ns)});
+  find(kClusterGroup)->transfer(able[draw % able.size()], context);
+}
+
 // What the disk of an earlier life told.
 void Node::note_recovery(const journal::Recovered& recovered, Effects& out) const {
   auto mark = [&out](const char* name) { out.notes.push_back(NoteMark{name}); };
@@ -558,7 +580,10 @@ void Node::settle(const io::Now& now, Effects& out) {
   Context shared = context(now, out);
   if (lacks_groups()) create_groups(out);
   if (halted_) return;
-  if (groups_.size() > 1 && serving_) balance(now, out);
+  if (groups_.size() > 1 && serving_) {
+    balance(now, out);
+    watch_created_groups(shared);
+  }
   drop_history(now, out);
   const bool served = serving_;
   pump_groups(shared);

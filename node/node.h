@@ -159,6 +159,7 @@ class Node {
   bool lacks_groups() const;
   void create_groups(Effects& out);
   void balance(const io::Now& now, Effects& out);
+  void watch_created_groups(Context& context);
   void drop_history(const io::Now& now, Effects& out);
   bool drop_segments(Group& group, io::Duration look, Context& context);
   TxnId next_low_water(const Group& group, io::Duration look, const Context& context);
@@ -211,6 +212,7 @@ class Node {
   std::uint32_t creating_ = 0;        // groups up to here are written to the manifest
   std::uint64_t creating_saved_ = 0;  // when its updates up to here are durable, they are there
   std::optional<LeaderBalance> balance_;
+  StallPatience stall_patience_;
   io::Instant retention_at_ = io::kNever;
   // Than those that it has applied: a partition has a base in place of its first transactions, or was told of a mark.
   bool has_other_marks_ = false;

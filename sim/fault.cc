@@ -558,9 +558,11 @@ void Faults::apply_disks() {
 void Faults::heal(std::span<const io::NodeId> core) {
   REEL_CHECK(started_ && !healed_);
   healed_ = true;
-  // A cut of the first phase stays for ever unless both ends belong to the core.
-  for (const io::NodeId from : everybody_) {
-    for (const io::NodeId to : everybody_) {
+  // A cut of the first phase between nodes stays for ever unless both belong to the core. No other: nobody would miss a leader that
+  // only its clients cannot reach.
+  const std::vector<io::NodeId> nodes = world_.machines(MachineRole::node);
+  for (const io::NodeId from : nodes) {
+    for (const io::NodeId to : nodes) {
       if (from == to || (contains(core, from) && contains(core, to))) continue;
       if (world_.network().faults(world_.index_of(from), world_.index_of(to)).cut)
         cut_for_good_.emplace_back(from, to);
@@ -600,6 +602,28 @@ void Faults::widen(std::span<const io::NodeId> core) {
   open_links(core);
 }
 
+std::vector<io::NodeId> Faults::partly_cut_from(std::span<const io::NodeId> core) const {
+  std::vector<io::NodeId> nodes = world_.machines(MachineRole::node);
+  std::erase_if(nodes, [&](io::NodeId node) {
+    const auto is_cut = [&](io::NodeId other) {
+      return std::ranges::count(cut_for_good_, std::pair(node, other)) > 0 ||
+             std::ranges::count(cut_for_good_, std::pair(other, node)) > 0;
+    };
+    return !world_.running(node) || std::ranges::none_of(core, is_cut) || std::ranges::all_of(core, is_cut);
+  });
+  return nodes;
+}
+
+void Faults::isolate(io::NodeId node) {
+  REEL_CHECK(healed_);
+  for (const io::NodeId other : world_.machines(MachineRole::node)) {
+    if (other == node) continue;
+    cut_for_good_.emplace_back(node, other);
+    cut_for_good_.emplace_back(other, node);
+  }
+  apply_links();
+}
+
 void Faults::mend(io::NodeId node) {
   world_.disarm(node);
   world_.disk(node).end_failures();
@@ -631,12 +655,34 @@ bool Faults::breaks_disk_for_good(io::NodeId node) {
   return true;
 }
 
+// Each of its links to other nodes is whole, or cut in one direction or both: it may lead, and yet be unknown to some of the core
+// (Alfatafta et al., OSDI 2020). Only if the storm had such a cut.
+bool Faults::cuts_some_links_for_good(io::NodeId node) {
+  const auto is_partial = [](const FaultProgram& program) {
+    return program.kind == FaultKind::net_partition_partial;
+  };
+  const auto number = static_cast<std::uint32_t>(node.value);
+  if (std::ranges::none_of(programs_, is_partial) ||
+      !world_.decisions().one_in({Choice::core, 5, number, 0}, 2))
+    return false;
+  enum Direction : std::uint64_t { kBoth, kOut, kIn, kDirections };
+  for (const io::NodeId other : world_.machines(MachineRole::node)) {
+    if (other == node || !world_.decisions().one_in({Choice::core, 6, number, other.value}, 2)) continue;
+    const std::uint64_t direction =
+        world_.decisions().below({Choice::core, 7, number, other.value}, kDirections);
+    if (direction != kIn) cut_for_good_.emplace_back(node, other);
+    if (direction != kOut) cut_for_good_.emplace_back(other, node);
+  }
+  return true;
+}
+
 // What is down or paused stays so. A healthy machine outside the core must not be what the core leans on: it
 // dies, hangs, is cut off, or is only heard, or only hears, or goes on as it is. Half of the cuts spare the clients: who
 // answers with what it once knew is harder to leave than who is silent.
 void Faults::break_for_good(io::NodeId node) {
   world_.cancel_boot(node);
   if (!world_.running(node) || world_.paused(node) || breaks_disk_for_good(node)) return;
+  if (cuts_some_links_for_good(node)) return;
   enum End : std::uint64_t { kGoesOn, kDies, kHangs, kIsolated, kMute, kDeaf, kEnds };
   const auto number = static_cast<std::uint32_t>(node.value);
   const std::uint64_t end = world_.decisions().below({Choice::core, 2, number, 0}, kEnds);

@@ -161,11 +161,15 @@ class Faults {
   // The code of this machine has reached a place of this name; likewise.
   void mark(std::string_view name, io::NodeId whose);
   // Ends the first phase: every program ends; machines of the core are up, connected and healthy from now on.
-  // Of the others, those that are down, paused or cut stay so for ever, and each healthy one meets a drawn
+  // Of the others, those that are down, paused or cut from nodes stay so for ever, and each healthy one meets a drawn
   // end. Clients belong to the core when they are named in it.
   void heal(std::span<const io::NodeId> core);
   // After heal(): everybody in `core`, the former core among them, is whole now.
   void widen(std::span<const io::NodeId> core);
+  // After heal(): running nodes that have a whole link to some nodes of the core, and not to all.
+  [[nodiscard]] std::vector<io::NodeId> partly_cut_from(std::span<const io::NodeId> core) const;
+  // After heal(): cuts one that is outside of the core from all nodes.
+  void isolate(io::NodeId node);
 
   bool healed() const { return healed_; }
   // The programs that have begun and not ended, with the times and targets that their moments gave them.
@@ -258,6 +262,7 @@ class Faults {
   DiskCrash disk_crash(io::NodeId node, const FaultProgram& program, std::uint64_t strike);
   bool active_on(FaultKind kind, io::NodeId node) const;
   bool breaks_disk_for_good(io::NodeId node);
+  bool cuts_some_links_for_good(io::NodeId node);
   void break_for_good(io::NodeId node);
   void open_links(std::span<const io::NodeId> core);
   void mend(io::NodeId node);

@@ -346,6 +346,31 @@ TEST(Faults, PartitionsSeparateTheirSides) {
   run.world.remove_observer(&crossing);
 }
 
+TEST(Faults, SomeNodesOutsideOfTheCoreStayPartlyCut) {
+  // Drawn programs end before healing, so no partial cut would ever last; or one could be told of that is none.
+  const std::span<const NodeId> core = std::span(kNodes).first(3);
+  std::size_t seen = 0;
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    FaultProgram program = program_of(FaultKind::net_partition_partial, 100, 200);
+    program.targets = {NodeId(1), NodeId(2)};
+    Cluster run(seed, plan_of(program));
+    run.run_ms(300);
+    run.faults.heal(core);
+    for (const NodeId node : run.faults.partly_cut_from(core)) {
+      const auto is_cut = [&](NodeId other) {
+        const std::uint32_t a = run.world.index_of(node), b = run.world.index_of(other);
+        return run.world.network().faults(a, b).cut || run.world.network().faults(b, a).cut;
+      };
+      EXPECT_TRUE(std::ranges::any_of(core, is_cut) && !std::ranges::all_of(core, is_cut)) << seed;
+      run.faults.isolate(node);
+      EXPECT_TRUE(std::ranges::all_of(core, is_cut)) << seed;
+      ++seen;
+    }
+    EXPECT_TRUE(run.faults.partly_cut_from(core).empty()) << seed;
+  }
+  EXPECT_GE(seen, 5u);
+}
+
 TEST(Faults, HealMendsTheCoreAndBreaksTheRestForGood) {
   // After healing, the core could still suffer, or lean on a machine outside of it.
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {

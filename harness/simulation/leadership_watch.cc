@@ -96,6 +96,7 @@ void LeadershipWatch::Step::noted(const node::Note& note) {
     took_role(*role);
   } else if (const auto* committed = std::get_if<node::NoteCommitted>(&note)) {
     replica(committed->group).has_committed = true;
+    replica(committed->group).led_in_vain = false;
   } else if (const auto* durable = std::get_if<node::NoteDurable>(&note)) {
     replica(durable->group).idle_since.reset();
   } else if (const auto* booted = std::get_if<node::NoteBooted>(&note)) {
@@ -117,6 +118,7 @@ void LeadershipWatch::Step::took_role(const node::NoteRole& role) {
   if (one.role == Role::leader && role.term == one.term && one.has_committed && is_fit(core) && !must_ask &&
       is_majority(one, has_answered) && !is_armed(rare_place("raft.needless_step_down")))
     complain(role.group, "a leader that a majority answers steps down");
+  if (one.role == Role::leader && !one.has_committed && !core.faults().empty()) one.led_in_vain = true;
   if (role.term != one.term) one.heard_leader = kLongAgo;
   one.role = role.role;
   one.term = role.term;
@@ -143,7 +145,9 @@ void LeadershipWatch::Step::audit(const node::Group& group) {
   if (!group.replayed() || !is_fit(group.core())) return one.idle_since.reset();
   if (!one.idle_since) one.idle_since = life_.awake;
   // A timer takes up to 2 T, and a node with damage lets one pass.
-  if (life_.awake - *one.idle_since > timeout_ * (is_armed(rare_place("group.election_timer_long")) ? 8 : 4))
+  const io::Duration timers = timeout_ * (is_armed(rare_place("group.election_timer_long")) ? 8 : 4);
+  const io::Duration pause = one.led_in_vain ? node::CampaignBackoff::pause_max(timeout_) : io::Duration{};
+  if (life_.awake - *one.idle_since > timers + pause)
     complain(group.id(), "a node that hears no leader does not campaign");
 }
 

@@ -208,6 +208,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool settle_within(io::Duration span);
   bool operator_done() const;
   std::optional<Laggard> first_laggard() const;
+  const char* lack_of(NodeId node, const node::Group* group) const;
+  const node::Node& foremost_in(GroupId group) const;
   bool is_lost_in_core(GroupId group, TxnId next) const;
   bool core_lacks_history() const;
   bool history_may_heal(NodeId node, GroupId group) const;
@@ -221,6 +223,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool is_ruled_out_by_core(GroupId group, EntryId entry) const;
   bool is_whole_in_core(GroupId group, EntryId entry) const;
   void widen_core();
+  void end_partial_cuts();
 
   // simulation_canaries.cc
   void send_canaries();
@@ -262,7 +265,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<sim::Faults> faults_;
   std::vector<NodeId> clients_;
   std::vector<NodeId> core_;
-  std::set<NodeId> without_disk_;  // whoever runs them makes them a new one before they start again
+  std::vector<NodeId> partly_cut_;  // from it; while there are any, clients are judged, and replicas are not
+  std::set<NodeId> without_disk_;   // whoever runs them makes them a new one before they start again
   std::vector<std::unique_ptr<AppendMemory>> append_memories_;
   std::vector<std::unique_ptr<OverloadMemory>> overload_memories_;  // by client; nullptr: no such client
   std::vector<std::uint64_t> answered_by_second_;                   // of an overload, warm

@@ -29,6 +29,7 @@ std::optional<std::string> Simulation::unavailable() const {
   for (const NodeId id : core_) {
     if (driver(id) == nullptr || !driver(id)->node().ready())
       return "a node of the settled core does not serve; node " + std::to_string(id.value);
+    if (!partly_cut_.empty()) continue;
     for (GroupId number(1); const node::Group* group = driver(id)->node().group(number); ++number) {
       if (group->core().leader() != NodeId() && group->core().has_committed_in_term()) continue;
       return "a partition of the settled core has no leader that commits; group " +
@@ -41,7 +42,7 @@ std::optional<std::string> Simulation::unavailable() const {
            std::to_string(client.value);
   }
   if (!group_is_read_) return std::nullopt;
-  const cluster::ReaderGroup* readers = driver(core_.front())->node().cluster_state().find(kReaderGroup);
+  const cluster::ReaderGroup* readers = foremost_in(kClusterGroup).cluster_state().find(kReaderGroup);
   for (GroupId group(1); group.value <= total_; ++group) {
     const auto* share = readers == nullptr ? nullptr : readers->find(group);
     if ((share == nullptr ? TxnId() : share->next) < oracles().reader_group().done_with(group))

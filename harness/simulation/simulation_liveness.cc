@@ -113,6 +113,19 @@ bool Simulation::settle_within(io::Duration span) {
   }
 }
 
+// nullptr: the replica has applied all that is committed, and whatever can heal has healed.
+const char* Simulation::lack_of(NodeId node, const node::Group* group) const {
+  if (group == nullptr) return "a node lacks a partition";
+  if (group->state().applied() < oracles().committed(group->id())) return "a replica is behind";
+  for (const raft::Fault& fault : group->core().faults()) {
+    if (is_whole_in_core(group->id(), group->core().at(fault.index)->id()))
+      return "a damaged entry is not repaired";
+  }
+  if (history_may_heal(node, group->id())) return "a damaged segment is not mended";
+  if (history_may_grow(node, group->id())) return "an end of history is not brought";
+  return nullptr;
+}
+
 // Nothing, if everybody in the core has applied everything that is committed, and readers have seen it.
 std::optional<Simulation::Laggard> Simulation::first_laggard() const {
   std::vector<TxnId> high_water(total_);
@@ -122,18 +135,10 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
     if (replica == nullptr || !replica->node().ready()) return Laggard{"a node does not serve", id, {}};
     for (std::uint32_t id_of_group = 1; id_of_group <= there; ++id_of_group) {
       const node::Group* group = replica->node().group(GroupId(id_of_group));
-      if (group == nullptr) return Laggard{"a node lacks a partition", id, GroupId(id_of_group)};
-      if (group->state().applied() < oracles().committed(group->id()))
-        return Laggard{"a replica is behind", id, group->id()};
-      for (const raft::Fault& fault : group->core().faults()) {  // whatever can heal has healed
-        if (is_whole_in_core(group->id(), group->core().at(fault.index)->id()))
-          return Laggard{"a damaged entry is not repaired", id, group->id()};
-      }
-      if (history_may_heal(id, group->id()))
-        return Laggard{"a damaged segment is not mended", id, group->id()};
-      if (history_may_grow(id, group->id()))
-        return Laggard{"an end of history is not brought", id, group->id()};
-      high_water[id_of_group - 1] = std::max(high_water[id_of_group - 1], group->state().next_id());
+      if (const char* lack = partly_cut_.empty() ? lack_of(id, group) : nullptr)
+        return Laggard{lack, id, GroupId(id_of_group)};
+      if (group != nullptr)
+        high_water[id_of_group - 1] = std::max(high_water[id_of_group - 1], group->state().next_id());
     }
   }
   const auto is_behind = [&](GroupId group, TxnId next) {
@@ -176,6 +181,8 @@ bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
   if (core_.size() == voters_.size() && !something_was_destroyed()) return false;
   return std::all_of(core_.begin(), core_.end(), [&](NodeId id) {
     const node::Node& node = driver(id)->node();
+    const bool is_stranded = node.group(group) == nullptr || node.group(group)->state().next_id() <= next;
+    if (!partly_cut_.empty() && is_stranded) return true;
     if (next >= node.group(group)->state().first_id() || node.archive()->replacing(group)) return false;
     const std::vector<segments::Summary> files = node.archive()->files(group, segments::FileKind::segment);
     const auto file = std::find_if(files.begin(), files.end(), [next](const segments::Summary& one) {
@@ -191,9 +198,10 @@ bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
 // Of all that is kept; asked only of a core that agrees.
 bool Simulation::core_lacks_history() const {
   if (first_laggard()) return false;
-  const node::Node& node = driver(core_.front())->node();
+  const node::Node& node = foremost_in(kClusterGroup);
   for (GroupId group(1); node.group(group) != nullptr; ++group) {
-    for (TxnId id = node.cluster_state().low_water(group); id < node.group(group)->state().next_id(); ++id) {
+    const TxnId end = foremost_in(group).group(group)->state().next_id();
+    for (TxnId id = node.cluster_state().low_water(group); id < end; ++id) {
       if (is_lost_in_core(group, id)) return true;
     }
   }
@@ -254,6 +262,19 @@ void Simulation::heal_and_settle() {
   noticed_->storm_is_over();
   if (priorities_) priorities_->end();
   faults_->heal(healed());
+  partly_cut_ = faults_->partly_cut_from(core_);
+  settle();
+  if (!partly_cut_.empty() && !over()) end_partial_cuts();
+}
+
+// A leader keeps its office while a majority hears it, so a replica that does not may stay behind for ever; clients must be served
+// all the same. Only when such a node is gone altogether must the core agree.
+void Simulation::end_partial_cuts() {
+  if (settled_ && options_.mode == Mode::bounded) send_canaries();
+  if (over()) return;
+  if (settled_) noticed_->marked("harness.served_despite_a_partial_cut", world().time());
+  for (const NodeId node : std::exchange(partly_cut_, {})) faults_->isolate(node);
+  settled_ = false;
   settle();
 }
 
@@ -354,6 +375,7 @@ void Simulation::widen_core() {
   }
   std::sort(core_.begin(), core_.end());
   faults_->widen(healed());
+  partly_cut_ = faults_->partly_cut_from(core_);
 }
 
 // For whoever has to find out why nothing moves: who waits, and where every node of the core is. What stands before the first
@@ -392,9 +414,18 @@ std::string Simulation::unanswered_clients() const {
   return text;
 }
 
+// Of the core, which is up: a node that has applied the most of it.
+const node::Node& Simulation::foremost_in(GroupId group) const {
+  const auto applied = [&](NodeId id) {
+    const node::Group* replica = driver(id)->node().group(group);
+    return replica == nullptr ? std::nullopt : std::optional(replica->state().applied());
+  };
+  return driver(std::ranges::max(core_, {}, applied))->node();
+}
+
 // Requires that the core serves the group.
 std::string Simulation::reader_positions(GroupId group) const {
-  const TxnId end = driver(core_.front())->node().group(group)->state().next_id();
+  const TxnId end = foremost_in(group).group(group)->state().next_id();
   std::string text =
       "; group " + std::to_string(group.value) + " has " + std::to_string(end.value) + " transactions";
   if (group_is_read_)
