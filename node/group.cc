@@ -282,6 +282,7 @@ void Group::time_out(raft::Timer timer, Context& context) {
     raft::SetTimer again{timer};
     return handle(again, context);
   }
+  if (timer == raft::Timer::quorum) mind_stall(context);
   const bool waits_for_the_silent = core_.resolving() && misses_a_voter(now);
   run(raft::TimedOut{timer}, context);
   if (waits_for_the_silent && core_.role() != Role::leader && !core_.faults().empty())
@@ -334,6 +335,35 @@ void Group::mind_space(Context& context) {
 void Group::mind_damage(Context& context) {
   if (!core_.faults().empty() && leads() && is_before_low_water(core_.faults().front().index, context))
     make_room("group.leaves_for_a_snapshot", context);
+}
+
+// Once in an election timeout (partial_partition.h). Nobody can take over who waits for an entry that is damaged here.
+void Group::mind_stall(Context& context) {
+  if (core_.role() != Role::leader || core_.resolving()) return;
+  const io::Instant now = context.now.monotonic;
+  const bool has_committed = std::exchange(commit_at_look_, core_.commit()) != core_.commit();
+  const bool waits = !has_committed && core_.commit() < core_.last_index();
+  stall_patience_.look(waits || refuses_for_space(context), misses_a_voter(now));
+  if (!stall_patience_.is_over()) return;
+  if (hand_over_by_lot(core_.last_index(), context)) return stall_patience_.made_room();
+  if (!waits || core_.faults().empty()) return;
+  note(NoteMark{"group.steps_down_for_a_stall"}, context);
+  stall_patience_.made_room();
+  run(raft::DiskFailed{}, context);
+  run(raft::DiskRecovered{}, context);
+  campaign_backoff_.gave_up(now, options_.election_timeout);
+}
+
+// By lot: two that are both cut off could take turns for ever.
+bool Group::hand_over_by_lot(Index held, Context& context) {
+  std::vector<NodeId> able = able_to_lead();
+  std::erase_if(able, [&](NodeId node) { return core_.progress_of(node)->match < held; });
+  if (able.empty()) return false;
+  note(NoteMark{"group.hands_over_for_a_stall"}, context);
+  const std::uint64_t draw =
+      io::keyed_hash(context.seed, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
+  transfer(able[draw % able.size()], context);
+  return true;
 }
 
 void Group::make_room(const char* mark, Context& context) {

@@ -209,6 +209,8 @@ class Group {
   std::vector<NodeId> able_to_lead() const;
   // Likewise: some voter has not answered for an election timeout.
   bool misses_a_voter(io::Instant now) const;
+  // To one of those that are able, and hold the log up to there. False: there is none.
+  bool hand_over_by_lot(Index held, Context& context);
   // When this node became its leader the last time.
   io::Instant leads_since() const { return leads_since_; }
 
@@ -386,6 +388,7 @@ class Group {
   void mind_silent_disk(Context& context);
   void mind_space(Context& context);
   void mind_damage(Context& context);
+  void mind_stall(Context& context);
   void make_room(const char* mark, Context& context);
   bool collect_durability(Context& context);
   bool release_held(Context& context);
@@ -567,6 +570,8 @@ class Group {
   io::Instant leads_since_{};
   std::uint64_t elections_timed_ = 0;
   CampaignBackoff campaign_backoff_;  // since the last commit
+  StallPatience stall_patience_;
+  Index commit_at_look_;
   CommitPause pause_;
   HardState noted_;
   Index noted_durable_;

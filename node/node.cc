@@ -329,26 +329,22 @@ void Node::balance(const io::Now& now, Effects& out) {
   }
 }
 
-// partial_partition.h. It needs no timer: a leader has its heartbeats.
+// Nodes learn of new partitions from the leader of the cluster's own. One that does not reach it lacks them, and may be needed for their
+// majority (partial_partition.h). This needs no timer: a leader has its heartbeats.
 void Node::watch_created_groups(Context& context) {
   const Group& cluster = *groups_.front();
   if (cluster.core().role() != Role::leader) return;
   const io::Instant now = context.now.monotonic;
-  if (stall_patience_.is_time_to_look(now)) {
+  if (now >= stall_look_at_) {
+    stall_look_at_ = now + options_.group.election_timeout;
     const bool has_stalled = std::ranges::any_of(groups_, [this](const auto& group) {
       const bool commits = group->core().leader() != NodeId() && group->core().has_committed_in_term();
       return !commits && cluster_state().configuration_of(group->id()) != nullptr;
     });
-    stall_patience_.look(has_stalled, cluster.misses_a_voter(now), now, options_.group.election_timeout);
+    stall_patience_.look(has_stalled, cluster.misses_a_voter(now));
   }
-  if (!stall_patience_.is_over()) return;
-  const std::vector<NodeId> able = cluster.able_to_lead();
-  if (able.empty()) return;
-  if (context.out.wants_notes) context.out.notes.push_back(NoteMark{"node.hands_over_for_a_stall"});
-  stall_patience_.handed_over();
-  // By lot: two that are both cut off could take turns for ever.
-  const std::uint64_t draw = io::keyed_hash(seed_, {static_cast<std::uint64_t>(now.ns)});
-  find(kClusterGroup)->transfer(able[draw % able.size()], context);
+  if (stall_patience_.is_over() && find(kClusterGroup)->hand_over_by_lot(Index(), context))
+    stall_patience_.made_room();
 }
 
 // What the disk of an earlier life told.

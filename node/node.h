@@ -212,7 +212,8 @@ class Node {
   std::uint32_t creating_ = 0;        // groups up to here are written to the manifest
   std::uint64_t creating_saved_ = 0;  // when its updates up to here are durable, they are there
   std::optional<LeaderBalance> balance_;
-  StallPatience stall_patience_;
+  StallPatience stall_patience_;  // with created partitions
+  io::Instant stall_look_at_{INT64_MIN};
   io::Instant retention_at_ = io::kNever;
   // Than those that it has applied: a partition has a base in place of its first transactions, or was told of a mark.
   bool has_other_marks_ = false;

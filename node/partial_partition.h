@@ -31,19 +31,17 @@ class CampaignBackoff {
   io::Instant until_{INT64_MIN};
 };
 
-// Nodes learn of new partitions from the leader of the cluster's own. One that does not reach it lacks them, and may be needed for
-// their majority. So that leader hands over when such a partition has stood still for 8 T while a voter was silent; the next time
-// after twice as long, up to 1024 T.
+// Heartbeats are answered by whose disk hangs or is full, too, and by who waits for what the leader cannot give. So a leader makes room
+// when its work has stood still for 8 T while a voter was silent; the next time after twice as long, up to 1024 T.
 class StallPatience {
  public:
-  [[nodiscard]] bool is_time_to_look(io::Instant now) const { return now >= look_at_; }
-  void look(bool has_stalled, bool misses_a_voter, io::Instant now, io::Duration timeout) {
+  // Once in T.
+  void look(bool has_stalled, bool misses_a_voter) {
     if (!has_stalled) looks_max_ = kLooksFirst;
     looks_ = has_stalled && misses_a_voter ? std::min(looks_ + 1, looks_max_) : 0;
-    look_at_ = now + timeout;
   }
   [[nodiscard]] bool is_over() const { return looks_ == looks_max_; }
-  void handed_over() {
+  void made_room() {
     looks_ = 0;
     looks_max_ = std::min(2 * looks_max_, kLooksMost);
   }
@@ -52,7 +50,6 @@ class StallPatience {
   static constexpr std::uint32_t kLooksFirst = 8;
   static constexpr std::uint32_t kLooksMost = 1024;
 
-  io::Instant look_at_{INT64_MIN};
   std::uint32_t looks_ = 0;  // in a row
   std::uint32_t looks_max_ = kLooksFirst;
 };

@@ -22,8 +22,8 @@ TEST(CampaignBackoff, DoublesUpToItsLimit) {
 
 int looks_until_over(StallPatience& patience) {
   int looks = 0;
-  for (; !patience.is_over() && looks < 10'000; ++looks) patience.look(true, true, {}, kTimeout);
-  patience.handed_over();
+  for (; !patience.is_over() && looks < 10'000; ++looks) patience.look(true, true);
+  patience.made_room();
   return looks;
 }
 
@@ -31,10 +31,10 @@ int looks_until_over(StallPatience& patience) {
 TEST(StallPatience, GrowsUntilTheStallEnds) {
   StallPatience patience;
   for (const int looks : {8, 16, 32, 64, 128, 256, 512, 1024, 1024}) {
-    patience.look(true, false, {}, kTimeout);  // a new leader misses nobody yet
+    patience.look(true, false);  // a new leader misses nobody yet
     EXPECT_EQ(looks_until_over(patience), looks);
   }
-  patience.look(false, true, {}, kTimeout);
+  patience.look(false, true);
   EXPECT_EQ(looks_until_over(patience), 8);
 }
 
@@ -42,7 +42,7 @@ TEST(StallPatience, GrowsUntilTheStallEnds) {
 TEST(StallPatience, CountsOnlyLooksInARow) {
   StallPatience patience;
   for (int i = 1; i < 100; ++i) {
-    patience.look(i % 16 != 0, i % 16 != 8, {}, kTimeout);
+    patience.look(i % 16 != 0, i % 16 != 8);
     ASSERT_FALSE(patience.is_over()) << i;
   }
 }

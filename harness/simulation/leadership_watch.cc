@@ -95,8 +95,10 @@ void LeadershipWatch::Step::noted(const node::Note& note) {
   if (const auto* role = std::get_if<node::NoteRole>(&note)) {
     took_role(*role);
   } else if (const auto* committed = std::get_if<node::NoteCommitted>(&note)) {
-    replica(committed->group).has_committed = true;
-    replica(committed->group).led_in_vain = false;
+    Replica& one = replica(committed->group);
+    one.has_committed = true;
+    one.committed_at = now_;
+    one.led_in_vain = false;
   } else if (const auto* durable = std::get_if<node::NoteDurable>(&note)) {
     replica(durable->group).idle_since.reset();
   } else if (const auto* booted = std::get_if<node::NoteBooted>(&note)) {
@@ -115,10 +117,14 @@ void LeadershipWatch::Step::took_role(const node::NoteRole& role) {
   // Only an election decides about damage to what is not committed.
   const bool must_ask = !core.faults().empty() && core.faults().back().index > core.commit();
   const auto has_answered = [this](const Peer& peer) { return peer.counted > now_ - timeout_; };
+  // Or a peer that is silent may have what the others wait for.
+  const bool is_stalled = !core.faults().empty() && core.commit() < core.last_index() &&
+                          one.committed_at <= now_ - timeout_ &&
+                          std::ranges::count_if(one.peers, has_answered) + 1 < std::ssize(one.peers);
   if (one.role == Role::leader && role.term == one.term && one.has_committed && is_fit(core) && !must_ask &&
-      is_majority(one, has_answered) && !is_armed(rare_place("raft.needless_step_down")))
+      !is_stalled && is_majority(one, has_answered) && !is_armed(rare_place("raft.needless_step_down")))
     complain(role.group, "a leader that a majority answers steps down");
-  if (one.role == Role::leader && !one.has_committed && !core.faults().empty()) one.led_in_vain = true;
+  if (one.role == Role::leader && !core.faults().empty()) one.led_in_vain = true;
   if (role.term != one.term) one.heard_leader = kLongAgo;
   one.role = role.role;
   one.term = role.term;

@@ -3,7 +3,8 @@
 //
 //   stickiness    who has heard its leader within T neither campaigns nor grants a vote or a pre-vote, but for a transfer (thesis §4.2.3)
 //   PreVote       a term is begun only with the pre-votes of a majority, or by order of the leader (§9.6); that order is obeyed (§3.10)
-//   CheckQuorum   a leader that no majority has answered for 2 T is none any more; one that a majority has answered within T stays (§6.2)
+//   CheckQuorum   a leader that no majority has answered for 2 T is none any more; one that a majority has answered within T stays (§6.2),
+//                 unless it has damage, misses a peer, and has committed nothing within T
 //   timers        a leader speaks to each peer once in a heartbeat interval; who hears no leader campaigns within 4 T,
 //                 and a pause more if it has led in vain with damage (node/partial_partition.h)
 //
@@ -50,6 +51,7 @@ class LeadershipWatch {
     std::optional<io::Duration> idle_since;  // without a reason not to campaign, as an audit has found
     Term ordered;                            // the last one that it was told to begin
     bool has_committed = false;              // in this role
+    io::Instant committed_at = kLongAgo;     // the last time
     bool led_in_vain = false;                // with damage, and nothing was committed since
     std::vector<Peer> peers;                 // by node; anew with each role
   };

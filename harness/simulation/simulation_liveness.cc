@@ -13,6 +13,8 @@ namespace {
 constexpr io::Duration kSettleMax = io::seconds(120);
 // Where nobody promises that it can: what it does wrong, it does soon.
 constexpr io::Duration kSettleUnbounded = io::seconds(10);
+// Until then a core may seem to have a leader that is gone.
+constexpr io::Duration kLeaderIsMissed = io::seconds(2);
 
 // What was dropped is not lacking.
 bool lacks_in_history(const segments::Archive& archive, GroupId group, Index entry) {
@@ -181,7 +183,9 @@ bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
   if (core_.size() == voters_.size() && !something_was_destroyed()) return false;
   return std::all_of(core_.begin(), core_.end(), [&](NodeId id) {
     const node::Node& node = driver(id)->node();
-    const bool is_stranded = node.group(group) == nullptr || node.group(group)->state().next_id() <= next;
+    const bool is_stranded =
+        node.group(group) == nullptr || (node.group(group)->state().next_id() <= next &&
+                                         node.group(group)->state().applied() < oracles().committed(group));
     if (!partly_cut_.empty() && is_stranded) return true;
     if (next >= node.group(group)->state().first_id() || node.archive()->replacing(group)) return false;
     const std::vector<segments::Summary> files = node.archive()->files(group, segments::FileKind::segment);
@@ -272,10 +276,12 @@ void Simulation::heal_and_settle() {
 void Simulation::end_partial_cuts() {
   if (settled_ && options_.mode == Mode::bounded) send_canaries();
   if (over()) return;
-  if (settled_) noticed_->marked("harness.served_despite_a_partial_cut", world().time());
+  if (settled_ && !partly_cut_.empty())
+    noticed_->marked("harness.served_despite_a_partial_cut", world().time());
   for (const NodeId node : std::exchange(partly_cut_, {})) faults_->isolate(node);
   settled_ = false;
-  settle();
+  wait(kLeaderIsMissed);
+  if (!over()) settle();
 }
 
 // The core and the clients; not those who take no part, for healing starts who is down.
