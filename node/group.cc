@@ -199,6 +199,7 @@ void Group::handle(raft::AppendToLog& effect, Context& context) {
 }
 
 void Group::handle(raft::SaveHardState& effect, Context& context) {
+  if (saves_.empty()) saving_since_ = context.now.monotonic;
   saves_.push_back({effect.ticket, context.hard_states.save(id_, effect.state)});
 }
 
@@ -443,6 +444,7 @@ bool Group::collect_durability(Context& context) {
   while (!saves_.empty() && saves_.front().number <= context.hard_states.saved()) {
     hard_state_durable_ = saves_.front().ticket;
     saves_.pop_front();
+    saving_since_ = context.now.monotonic;
     run(raft::HardStateDurable{hard_state_durable_}, context);
     any = true;
   }
@@ -500,10 +502,18 @@ void Group::on_message(NodeId from, const PeerMessage& message, Context& context
     if (!reply->accepted) on_refused_append(from, message, context);
     spaces_[from] = {reply->lacks_space, reply->forgot, context.now.monotonic};
   }
+  // The vote would never follow: on the strength of it a candidate could begin term after term, and end every other campaign.
+  const auto* request = std::get_if<VoteRequest>(&message.body);
+  if (request != nullptr && request->pre && is_save_overdue(context.now.monotonic))
+    return note(NoteMark{"group.pre_vote_withheld"}, context);
   run(raft::Received{from, message}, context);
   const auto* vote = std::get_if<VoteReply>(&message.body);
   if (vote != nullptr && !vote->answers.empty())
     fetch_at_ = context.now.monotonic;  // somebody may have said where
+}
+
+bool Group::is_save_overdue(io::Instant now) const {
+  return !saves_.empty() && now - saving_since_ > options_.election_timeout * 4;
 }
 
 void Group::on_peer_reset(NodeId peer, Context& context) {

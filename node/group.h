@@ -382,6 +382,7 @@ class Group {
   void handle(raft::SnapshotNeeded& effect, Context& context);
   io::Instant next_timer() const;
   bool fire_timers(Context& context);
+  bool is_save_overdue(io::Instant now) const;
   void time_out(raft::Timer timer, Context& context);
   bool end_pause(Context& context);
   void mind_disk(Context& context);
@@ -577,6 +578,7 @@ class Group {
   Index noted_durable_;
   std::deque<Durability<Lsn>> appends_;
   std::deque<Durability<std::uint64_t>> saves_;
+  io::Instant saving_since_{};  // the first of them
   Ticket append_durable_;
   Ticket hard_state_durable_;
   std::deque<raft::Outgoing> held_;
