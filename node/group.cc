@@ -350,8 +350,7 @@ void Group::mind_stall(Context& context) {
   if (!waits || core_.faults().empty()) return;
   note(NoteMark{"group.steps_down_for_a_stall"}, context);
   stall_patience_.made_room();
-  run(raft::DiskFailed{}, context);
-  run(raft::DiskRecovered{}, context);
+  run(raft::Resign{}, context);
   campaign_backoff_.gave_up(now, options_.election_timeout);
 }
 

@@ -4,7 +4,7 @@
 //
 // Why names do not matter: ids enter the core as keys of sorted vectors, where they only fix the order in which messages
 // leave and votes are counted, and in comparisons for equality. The rare branches of a simulation hash them; so the
-// caller must not arm any (Options::rare). And after DiskFailed the first of two equal successors is named.
+// caller must not arm any (Options::rare). And after DiskFailed or Resign the first of two equal successors is named.
 // Why tickets do not matter: they are compared with each other alone, and those that are done are never asked for again.
 #pragma once
 

@@ -203,6 +203,10 @@ void Core::on(const PeerReset& input, Output& out) {
 
 void Core::on(const DiskFailed&, Output& out) {
   disk_failed_ = true;
+  on(Resign{}, out);
+}
+
+void Core::on(const Resign&, Output& out) {
   if (role_ == Role::leader) name_successor(out);
   if (role_ != Role::follower) become_follower(term(), {}, out);
 }

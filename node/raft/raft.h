@@ -149,6 +149,8 @@ struct Restored {
 // DiskRecovered when it is back. For how long a disk may make nothing durable, the host knows (node/disk_patience.h).
 struct DiskFailed {};
 struct DiskRecovered {};
+// A leader steps down, and asks the voter that has most to campaign at once; a candidate gives up.
+struct Resign {};
 // Leader only: its commit index stays where it is, until this is taken back or it leads no more. All else goes on, and what is held
 // back follows at once: a commit may always be late. How late, the host bounds. Ignored before the own term's first commit.
 struct PauseCommits {
@@ -157,7 +159,7 @@ struct PauseCommits {
 
 using Input =
     std::variant<TimedOut, Received, Propose, AppendDurable, HardStateDurable, Read, PeerReset, Transfer,
-                 Damaged, Repaired, Compact, Restored, DiskFailed, DiskRecovered, PauseCommits>;
+                 Damaged, Repaired, Compact, Restored, DiskFailed, DiskRecovered, Resign, PauseCommits>;
 
 // ---- outputs
 
@@ -356,6 +358,7 @@ class Core {
   void on(const DiskRecovered& input, Output& out);
   void on(const Compact& input, Output& out);
   void on(const Restored& input, Output& out);
+  void on(const Resign& input, Output& out);
   void on(const PauseCommits& input, Output& out);
   bool is_plausible(const Received& received) const;
   void become_follower(Term term, NodeId leader, Output& out);

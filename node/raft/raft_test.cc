@@ -418,6 +418,16 @@ TEST(Raft, RecoveredDiskMayLeadAgain) {
   EXPECT_SOUND(network);
 }
 
+TEST(Raft, WhoeverResignsMayLeadAgain) {
+  // It could be barred as if its disk had failed, though no write is under way whose end would lift that.
+  TestNetwork network(1);
+  ASSERT_TRUE(network.elect(kA));
+  network.input(kA, Resign{});
+  EXPECT_EQ(network.core(kA).role(), Role::follower);
+  EXPECT_TRUE(network.elect(kA));
+  EXPECT_SOUND(network);
+}
+
 TEST(Raft, WhoeverHasMostSucceedsALeaderWhoseDiskHangs) {
   // Followers that have just heard of their leader would wait for it, and nothing would be committed meanwhile.
   TestNetwork network(3);
