@@ -654,6 +654,9 @@ std::expected<FaultPlan, std::string> FaultPlan::parse(std::string_view text) {
     }
     if (program.sites != Sites::none && program.moment != 0)
       return std::unexpected("a fault plan has a program with both sites and a moment");
+    const bool repeats = strikes(program.kind) && !makes_forget(program.kind) && program.sites == Sites::none;
+    if (repeats && program.mean < span_of(kMs))
+      return std::unexpected("a fault plan has a program with a mean of less than 1 ms between its strikes");
     ids.set(program.id);
     plan.programs.push_back(std::move(program));
   }

@@ -558,6 +558,12 @@ TEST(FaultPlan, TextRoundTrip) {
   }
 }
 
+TEST(FaultPlan, StrikesNeedAMean) {
+  // Whoever left it out got a million strikes a second, and a run that seemed to hang.
+  EXPECT_FALSE(FaultPlan::parse("load.burst id=1 end=9 mean=999999").has_value());
+  EXPECT_TRUE(FaultPlan::parse("load.burst id=1 end=9 mean=1000000").has_value());
+}
+
 TEST(FaultPlan, BadTextIsRefused) {
   // A hostile plan could overflow a number, or run programs that share an id.
   for (const char* bad :

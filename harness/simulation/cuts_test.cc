@@ -125,12 +125,12 @@ TEST(Cuts, APlanLosesTheTargetsThatAreNotThere) {
       "net.isolate id=1 start=1 end=2 targets=5\n"
       "net.partition id=2 start=1 end=2 targets=1,5\n"
       "net.partition_partial id=3 start=1 end=2 targets=1,2,2,5\n"
-      "node.crash id=4 start=1 end=2\n");
+      "node.crash id=4 start=1 end=2 mean=1000000\n");
   const std::vector<NodeId> machines{NodeId(1), NodeId(2), NodeId(3)};
   EXPECT_EQ(cuts.plan_among(machines).text(),
             "net.partition id=2 start=1 end=2 targets=1\n"
             "net.partition_partial id=3 start=1 end=2 targets=1,2\n"
-            "node.crash id=4 start=1 end=2\n");
+            "node.crash id=4 start=1 end=2 mean=1000000\n");
 }
 
 }  // namespace
