@@ -56,6 +56,7 @@ class LeadershipWatch::Step {
 
 // The replica is still as it was before the step, the core as it is after it.
 void LeadershipWatch::Step::received(NodeId from, const PeerMessage& message) {
+  if (!node_.ready()) return;  // it hears nothing yet, not even of a later life
   Incarnation& latest = life_.peers[from.value - 1];
   latest = std::max(latest, message.incarnation);
   const node::Group* group = node_.group(message.group);
