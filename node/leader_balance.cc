@@ -6,6 +6,8 @@
 namespace reel::node {
 namespace {
 
+constexpr std::uint64_t kUnsettledMax = 8;
+
 // In the order in which a node lets go of them.
 std::vector<const LeadershipView*> movable(const std::vector<LeadershipView>& groups, NodeId self) {
   std::vector<const LeadershipView*> led;
@@ -50,6 +52,9 @@ std::vector<Handover> LeaderBalance::decide(const std::vector<LeadershipView>& g
     for (const NodeId node : view.can_lead) leads.try_emplace(node, 0);
   }
   std::vector<Handover> handovers;
+  unsettled_ = settled ? 0 : unsettled_ + 1;
+  // Off the beat, by the golden ratio: who misses a leader shortly before each of its heartbeats could always look just then.
+  if (unsettled_ >= kUnsettledMax) due_ = now + interval_ * 618 / 1000;
   if (!settled) return handovers;
   std::size_t fewest = leads[self_];
   for (const auto& [node, count] : leads) fewest = std::min(fewest, count);

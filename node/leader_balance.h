@@ -64,6 +64,7 @@ class LeaderBalance {
   NodeId self_;
   io::Duration interval_;
   io::Instant due_ = io::kNever;
+  std::uint64_t unsettled_ = 0;  // looks in a row
   std::map<GroupId, Given> given_;
   std::map<NodeId, Rest> rests_;
 };

@@ -84,6 +84,23 @@ TEST(LeaderBalance, NothingMovesDuringAnElection) {
   EXPECT_EQ(leaders.round(), 1u);
 }
 
+TEST(LeaderBalance, LooksLeaveTheBeatOfAMissedLeader) {
+  // A leader whose heartbeats are just too slow for this node is missed before each of them: every look could fall on that moment.
+  const NodeId self(1), other(2);
+  LeaderBalance balance(self, kInterval);
+  balance.start(io::Instant{});
+  bool moved = false;
+  for (int look = 0; look < 20 && !moved; ++look) {
+    const io::Instant now = balance.due();
+    const bool is_missed = now.ns % kInterval.ns < kInterval.ns / 4;
+    const std::vector<LeadershipView> views{{GroupId(1), self, false, {other}},
+                                            {GroupId(2), self, false, {other}},
+                                            {GroupId(3), is_missed ? NodeId() : NodeId(3), false, {}}};
+    moved = !balance.decide(views, now).empty();
+  }
+  EXPECT_TRUE(moved);
+}
+
 TEST(LeaderBalance, ANodeThatCannotLeadIsLeftAlone) {
   // Else the groups would be without a leader for an election, each second, for ever.
   Leaders leaders({1, 1, 1, 2, 2, 2});
