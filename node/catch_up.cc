@@ -180,20 +180,33 @@ std::optional<Index> CatchUp::segment_begun_by(const ArchiveReply& reply) const 
 
 bool CatchUp::look_ahead() {
   REEL_ASSERT(brings_history());
-  if (std::exchange(ahead_.from, next_entry()) != next_entry()) ahead_.asks = ahead_.from;
+  if (ahead_.from != next_entry())
+    ahead_ = {next_entry(), next_entry(), next_entry() - 1, std::nullopt, std::move(ahead_.landmarks)};
   return ahead_.asks.has_value();
 }
 
 void CatchUp::take_ahead(const ArchiveReply& reply) {
   REEL_ASSERT(ahead_.asks == reply.index && ahead_.from == next_entry());
   ahead_.asks.reset();
-  const Index further = reply.index + (reply.index - ahead_.from + 1);
   if (const auto head = reply.blocks.empty() ? std::nullopt : head_of_history(reply.blocks.front())) {
-    ahead_.begin = head->begin.entry;
-    ahead_.end = head->end.entry;
-  } else if (reply.index < snapshot_.end.entry.index) {
-    ahead_.asks = std::min(further, snapshot_.end.entry.index);
+    if (!ahead_.found) ahead_.landmarks.clear();
+    ahead_.landmarks.insert(ahead_.landmarks.end(), {head->begin.entry, head->end.entry});
+    ahead_.found = std::min(reply.index, head->begin.entry.index + 1);
+  } else {
+    ahead_.lacking = reply.index;
   }
+  if (ahead_.found) {
+    if (ahead_.lacking + 1 < *ahead_.found)
+      ahead_.asks = ahead_.lacking + (*ahead_.found - ahead_.lacking) / 2;
+  } else if (reply.index < snapshot_.end.entry.index) {
+    ahead_.asks = std::min(reply.index + (reply.index - ahead_.from + 1), snapshot_.end.entry.index);
+  }
+}
+
+std::vector<EntryId> CatchUp::landmarks() const {
+  std::vector<EntryId> all = ahead_.landmarks;
+  all.push_back(snapshot_.end.entry);
+  return all;
 }
 
 bool CatchUp::take_history(const Bytes& block, DiskQueue& out) {

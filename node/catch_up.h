@@ -12,14 +12,13 @@
 // The log here may have the last copy of what others cannot bring. So once somebody has failed to, history is taken from it as far
 // as that goes, and the snapshot alone does not do while more of it waits behind a damaged entry (group_history.cc). A restart forgets
 // what is committed; any later committed entry of the same term says it again (Raft §5.3). The log still goes with last copies
-// - if others can read no such entry close behind them;
+// - if others can read no such entry close behind them, nor the one that follows it;
 // - behind a damaged entry, if the history of whoever answers begins later: a node that is behind cannot know that it is not dropped;
 // - if a restart finds a snapshot that was brought, and fits that log.
 //
 // Memory: an answer, and what WriterOptions allows to wait for the disk.
 #pragma once
 
-#include <array>
 #include <optional>
 #include <vector>
 
@@ -64,10 +63,11 @@ class CatchUp {
   // The first entry of the segment that take() would begin with this answer, if any.
   [[nodiscard]] std::optional<Index> segment_begun_by(const ArchiveReply& reply) const;
   // Before next_entry() is asked for, finds a block that holds it or soon follows it: at twice the distance each time, up to the
-  // snapshot. Once for each next_entry(). True until that has ended. Requires brings_history().
+  // snapshot, and then back by halves, since its term may end in between. Once for each next_entry(). True until that has ended.
+  // Requires brings_history().
   bool look_ahead();
-  // Entries that are committed: the snapshot's last one, and those at both ends of the block that was last found so.
-  std::array<EntryId, 3> landmarks() const { return {snapshot_.end.entry, ahead_.begin, ahead_.end}; }
+  // Entries that are committed: the snapshot's last one, and those at both ends of the blocks that the last such search has found.
+  [[nodiscard]] std::vector<EntryId> landmarks() const;
   // The next entry, committed, out of the log here. Requires that the question is for it.
   void take(const Entry& entry, DiskQueue& out);
   // False if the result is not one of its own.
@@ -99,8 +99,9 @@ class CatchUp {
   struct Ahead {
     Index from;
     std::optional<Index> asks;
-    EntryId begin;
-    EntryId end;
+    Index lacking;               // the last that was asked for in vain
+    std::optional<Index> found;  // the first that need not be asked for
+    std::vector<EntryId> landmarks;
   };
   std::optional<segments::BlockHead> head_of_history(const Bytes& block) const;
   std::optional<segments::BlockHead> head_of_answer(const ArchiveReply& reply) const;

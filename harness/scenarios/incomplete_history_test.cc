@@ -104,6 +104,33 @@ TEST(Scenarios, HistoryBehindTheDamageTellsWhatIsCommitted) {
   });
 }
 
+// The term ended right behind the damage, and the search leapt into the next one: the last copy went all the same.
+TEST(Scenarios, TheFirstBlockBehindTheDamageTellsWhatIsCommitted) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t first = next_leader(cluster, client);
+      const std::uint32_t behind = cluster.follower(1), second = cluster.follower(2);
+      const std::set<std::uint64_t> rotten{1, 2, 3, 4, 5, 6, 7, 8, 9};
+      cluster.fill_disk(behind);
+      for (std::uint64_t i = 0; i < 10; ++i) commit(client, frail(i));
+      expect_agreement(cluster, client, 3);
+      cluster.crash(behind);
+      cluster.fill_disk(behind, false);
+      ASSERT_TRUE(client.transfer(second));
+      (void)next_leader(cluster, client, first);
+      for (std::uint64_t i = 10; i < 30; ++i) commit(client, frail(i));
+      client.sleep(io::seconds(1));
+      for (const std::uint32_t each : {first, second}) cluster.crash(each);
+      for (const std::uint64_t id : rotten) rot_frail(cluster, second, id);
+      for (const std::uint32_t each : {second, behind}) cluster.restart(each);
+      wait_for(client, [&] { return cluster.applied(behind) == 30; });
+      cluster.crash(second);
+      expect_noise(client, 1, 10, rotten);
+    });
+  });
+}
+
 // Whoever was asked had no older history, which passed for dropped: the log that had it was given up.
 TEST(Scenarios, WhatAnotherNodeLacksIsNotDropped) {
   for_seeds([](std::uint64_t seed) {
