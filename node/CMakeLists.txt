@@ -9,13 +9,13 @@ add_subdirectory(cluster)
 add_subdirectory(client)
 add_library(reel_state STATIC partition_state.cc state_snapshot.cc)
 target_link_libraries(reel_state PUBLIC reel_log reel_cluster)
-add_library(reel_node STATIC admission.cc archive_pace.cc catch_up.cc compactor.cc describe.cc disk_patience.cc driver.cc findings.cc gathering.cc group.cc
+add_library(reel_node STATIC admission.cc archive_pace.cc catch_up.cc compactor.cc copy_filter.cc describe.cc disk_patience.cc driver.cc findings.cc gathering.cc group.cc
                       group_appends.cc group_bodies.cc group_history.cc group_lives.cc group_loss.cc group_mending.cc
                       group_readers.cc group_restoring.cc group_trimming.cc leader_balance.cc mender.cc node.cc retention.cc
                       scrubber.cc signs.cc state_reader.cc commit_pause.cc peer_lives.cc device_check.cc quorum_clock.cc
                       node_retention.cc)
 target_link_libraries(reel_node PUBLIC reel_raft reel_journal reel_segments reel_state)
-reel_test(node_test admission_test.cc archive_pace_test.cc clock_signs_test.cc commit_pause_test.cc compactor_test.cc
+reel_test(node_test admission_test.cc archive_pace_test.cc clock_signs_test.cc commit_pause_test.cc compactor_test.cc copy_filter_test.cc
                     describe_test.cc disk_patience_test.cc feeds_test.cc findings_test.cc gathering_test.cc group_loss_test.cc
                     group_commit_test.cc idle_partition_test.cc leader_balance_test.cc mending_test.cc partition_creation_test.cc
                     peer_lives_test.cc quorum_clock_test.cc rare_test.cc restoring_test.cc

@@ -471,6 +471,8 @@ bool Group::release_held(Context& context) {
 void Group::send(raft::Outgoing&& message, Context& context) {
   if (auto* reply = std::get_if<AppendReply>(&message.message.body)) reply->lacks_space = context.lacks_space;
   if (fill(message.message, context)) {
+    if (!copies_.admits(message.to, message.message.body, context.now.monotonic))
+      return note(NoteMark{"group.answer_may_be_on_its_way"}, context);
     context.out.sends.push_back({message.to, {}});
     context.out.sends.back().batch.messages.push_back(std::move(message.message));
   } else if (waiting_sends_.size() < options_.sends_waiting_max) {
@@ -516,6 +518,7 @@ bool Group::is_save_overdue(io::Instant now) const {
 }
 
 void Group::on_peer_reset(NodeId peer, Context& context) {
+  copies_.forget(peer);
   if (replayed_) run(raft::PeerReset{peer}, context);
 }
 

@@ -44,6 +44,7 @@
 #include "node/cluster/coordinator.h"
 #include "node/commit_pause.h"
 #include "node/compactor.h"
+#include "node/copy_filter.h"
 #include "node/disk_patience.h"
 #include "node/effects.h"
 #include "node/gathering.h"
@@ -618,6 +619,7 @@ class Group {
   std::map<Index, std::uint32_t> suspects_;  // how often a body could not be read; they are read alone
   std::deque<Repair> repairs_;
   io::Instant fetch_at_ = io::kNever;  // when damaged bodies are asked for
+  CopyFilter copies_;
   std::uint64_t fetches_ = 0;
   Index lost_;  // when this node led last, and could not begin
 

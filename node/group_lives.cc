@@ -22,6 +22,7 @@ EntryId held_by(const raft::Core& core, const raft::Progress* progress) {
 
 // The core forgets now what the life before has acknowledged.
 void Group::on_new_life(NodeId peer) {
+  copies_.forget(peer);
   const raft::Progress* progress = core_.role() == Role::leader ? core_.progress_of(peer) : nullptr;
   const EntryId held = held_by(core_, progress);
   if (progress != nullptr && held.index > Index())

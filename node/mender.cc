@@ -187,7 +187,12 @@ void Mender::add(const Entry& entry, const segments::Transactions& transactions,
 bool Mender::take(const ArchiveReply& reply, DiskQueue& out) {
   const auto asked = question();
   if (!asked || reply.snapshot || reply.index != asked->index || reply.block != 0) return false;
-  return std::ranges::count_if(reply.blocks, [&](const Bytes& block) { return take_block(block, out); }) > 0;
+  // All that has come: else each further damaged block among it would cost a whole answer of its own.
+  const Index damage_ends = std::exchange(elsewhere_, what_.last);
+  const auto taken =
+      std::ranges::count_if(reply.blocks, [&](const Bytes& block) { return take_block(block, out); });
+  elsewhere_ = damage_ends;
+  return taken > 0;
 }
 
 // As much of a block as is wanted: other nodes cut their history elsewhere.

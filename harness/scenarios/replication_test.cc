@@ -91,8 +91,8 @@ TEST(Scenarios, S26WhatAMajorityHoldsMayStillBeOverwritten) {
       const std::uint32_t first = cluster.leader();
       client.sleep(io::milliseconds(10));
       cluster.cut_from_peers(first);
-      const std::string large(raft::Options{}.append_bytes_max / 2, 'x');
-      for (int i = 0; i < 2; ++i) (void)client.append({.data = large}, 0, kImpatient);
+      const std::string small = "fits into a probe", large(raft::Options{}.append_bytes_max, 'x');
+      for (const std::string& data : {small, large}) (void)client.append({.data = data}, 0, kImpatient);
       // (b) The second leader has an entry in the same place, and nobody else gets it.
       wait_for(client, [&] { return cluster.leader() != 0 && cluster.leader() != first; }, kAtOnce);
       const std::uint32_t second = cluster.leader();
@@ -117,7 +117,7 @@ TEST(Scenarios, S26WhatAMajorityHoldsMayStillBeOverwritten) {
       cluster.heal();
       commit(client, "after");
       EXPECT_EQ(cluster.seen("raft.truncated"), 1u) << "the third never held it";
-      EXPECT_EQ(times(client, large), 0u);
+      EXPECT_EQ(times(client, small) + times(client, large), 0u);
     });
   });
 }

@@ -157,6 +157,13 @@ struct Cluster::World {
     return most;
   }
 
+  void for_each_peer_link(const std::function<void(sim::LinkFaults&)>& change) {
+    for (const NodeId from : voters) {
+      for (const NodeId to : voters) {
+        if (from != to) change(world.network().faults(world.index_of(from), world.index_of(to)));
+      }
+    }
+  }
   void cut(NodeId from, NodeId to) {
     sim::LinkFaults& faults = world.network().faults(world.index_of(from), world.index_of(to));
     faults.cut = true;
@@ -603,15 +610,19 @@ void Cluster::clog(std::uint32_t from, std::uint32_t to, io::Duration span) {
 }
 
 void Cluster::shuffle(std::uint32_t permille) {
-  for (const NodeId from : world_->voters) {
-    for (const NodeId to : world_->voters) {
-      if (from == to) continue;
-      sim::LinkFaults& faults =
-          world_->world.network().faults(world_->world.index_of(from), world_->world.index_of(to));
-      faults.duplicate_permille = permille;
-      faults.reorder_permille = permille;
-    }
-  }
+  world_->for_each_peer_link([permille](sim::LinkFaults& faults) {
+    faults.duplicate_permille = permille;
+    faults.reorder_permille = permille;
+  });
+}
+
+void Cluster::throttle(std::uint32_t kib_per_second) {
+  constexpr std::int64_t kQueueKib = 32 << 10;
+  REEL_CHECK(kib_per_second > 0);
+  world_->for_each_peer_link([kib_per_second](sim::LinkFaults& faults) {
+    faults.kib_per_second = kib_per_second;
+    faults.queue_max = io::seconds(kQueueKib) / kib_per_second;
+  });
 }
 
 void Cluster::pause(std::uint32_t node) { world_->world.pause(NodeId(node)); }

@@ -208,6 +208,8 @@ class Cluster {
   void clog(std::uint32_t from, std::uint32_t to, io::Duration span);
   // Of all that nodes say to each other, so many of a thousand come twice, and so many out of order.
   void shuffle(std::uint32_t permille);
+  // Each link between nodes carries so much, > 0. Up to 32 MiB wait for it, as in a real node; more is lost.
+  void throttle(std::uint32_t kib_per_second);
   // It runs nothing until resume(), and then goes on as if nothing had happened.
   void pause(std::uint32_t node);
   // The same, and its monotonic clock stands still too, as that of a virtual machine may.

@@ -9,6 +9,9 @@ namespace {
 
 // Reads that wait for a round or for the own term's first commit; more are refused.
 constexpr std::size_t kReadsMax = 65536;
+// A probe that would have more payload goes without any. On a thin link its refusal could come only when the term is over, and so in
+// every term.
+constexpr std::uint32_t kProbeBytesMax = 4096;
 
 }  // namespace
 
@@ -222,6 +225,7 @@ void Core::replicate_to(NodeId node, Progress& peer, Output& out) {
     std::vector<Entry> entries;
     const std::uint32_t bytes = take_entries(from, entries);
     const Index last = entries.back().identity.index;
+    if (probing && bytes > kProbeBytesMax) entries.clear();
     send_append(node, peer, from - 1, std::move(entries), out);
     if (probing) {
       peer.probe_sent = true;
