@@ -15,14 +15,14 @@
 namespace reel::harness {
 namespace {
 
-constexpr std::size_t kHeadBytes = 25;
+constexpr std::size_t kHeadBytes = 41;
 constexpr std::uint8_t kFromOpener = 1;
 constexpr std::uint8_t kOpens = 2;  // its sender has not heard of the other side yet
 constexpr std::uint8_t kEnds = 4;   // nothing comes behind its bytes
 constexpr std::uint8_t kReset = 8;
 
 constexpr io::Duration kTimeoutMin = io::milliseconds(50);
-constexpr io::Duration kTimeoutMax = io::milliseconds(800);
+constexpr io::Duration kDoubledMax = io::milliseconds(800);
 // Sent again at each timeout: a probe, not a burst.
 constexpr int kAgainMax = 4;
 
@@ -33,13 +33,44 @@ kj::Exception gone(const char* why) { return KJ_EXCEPTION(DISCONNECTED, why); }
 struct SegmentHead {
   std::uint8_t flags;
   std::uint64_t id, offset, next;
+  io::Instant sent_at, echo;
 };
 
 SegmentHead head_of_segment(std::span<const std::byte> segment) {
   REEL_CHECK(segment.size() >= kHeadBytes);  // both ends of this network are ours
-  return {static_cast<std::uint8_t>(segment[0]), io::load<std::uint64_t>(segment.data() + 1),
-          io::load<std::uint64_t>(segment.data() + 9), io::load<std::uint64_t>(segment.data() + 17)};
+  const auto word = [segment](std::size_t at) { return io::load<std::uint64_t>(segment.data() + at); };
+  const auto time = [&word](std::size_t at) { return io::Instant{static_cast<std::int64_t>(word(at))}; };
+  return {static_cast<std::uint8_t>(segment[0]), word(1), word(9), word(17), time(25), time(33)};
 }
+
+io::Parcel segment_of(const SegmentHead& head, std::span<const std::byte> bytes) {
+  io::Buffer segment = io::Buffer::allocate_unaligned(kHeadBytes + bytes.size());
+  segment.data()[0] = std::byte{head.flags};
+  io::store(segment.data() + 1, head.id);
+  io::store(segment.data() + 9, head.offset);
+  io::store(segment.data() + 17, head.next);
+  io::store(segment.data() + 25, static_cast<std::uint64_t>(head.sent_at.ns));
+  io::store(segment.data() + 33, static_cast<std::uint64_t>(head.echo.ns));
+  std::ranges::copy(bytes, segment.data() + kHeadBytes);
+  return io::parcel_of(std::move(segment).freeze());
+}
+
+// RFC 6298 §2, beginning at zero.
+class RoundTrip {
+ public:
+  void measured(io::Duration sample) {
+    variation_ = (variation_ * 3 + std::max(sample - smoothed_, smoothed_ - sample)) / 4;
+    smoothed_ = (smoothed_ * 7 + sample) / 8;
+  }
+  // Leaves time for another try before the other end counts as gone.
+  io::Duration timeout() const {
+    return std::clamp(smoothed_ + variation_ * 4, kTimeoutMin, real::kSilenceMax / 2);
+  }
+
+ private:
+  io::Duration smoothed_;
+  io::Duration variation_;
+};
 
 }  // namespace
 
@@ -73,6 +104,7 @@ struct ByteStreams::Stream {
   bool speaks_first = false;  // the segment that opens it has not left
   io::Instant again_at = io::kNever;
   io::Instant silent_at = io::kNever;  // gone, if nothing is acknowledged until then
+  RoundTrip round_trip;
   io::Duration timeout = kTimeoutMin;
   kj::Own<kj::PromiseFulfiller<void>> writer;
   kj::Own<kj::PromiseFulfiller<kj::Own<kj::AsyncIoStream>>> dialler;
@@ -81,6 +113,7 @@ struct ByteStreams::Stream {
   std::vector<std::byte> in;  // arrived and not read, from `read_from` on
   std::size_t read_from = 0;
   std::uint64_t next = 0;
+  io::Instant echo;
   std::map<std::uint64_t, std::vector<std::byte>> early;
   std::optional<std::uint64_t> ends_at;
   bool owes_acknowledgement = false;
@@ -184,7 +217,7 @@ kj::Promise<kj::Own<kj::AsyncIoStream>> ByteStreams::dial(io::NodeId peer, io::I
 void ByteStreams::received(io::NodeId from, const io::Parcel& parcel, io::Instant now) {
   REEL_CHECK(parcel.is<io::Bytes>());
   const std::span<const std::byte> segment = parcel.get<io::Bytes>().span();
-  const auto [flags, id, offset, next] = head_of_segment(segment);
+  const auto [flags, id, offset, next, sent_at, echo] = head_of_segment(segment);
   auto found = streams_.find(Key(from, id));
   if ((flags & kReset) != 0) {
     if (found == streams_.end()) return;
@@ -221,20 +254,23 @@ void ByteStreams::received(io::NodeId from, const io::Parcel& parcel, io::Instan
       stream->closed = stream->end_is_gone = true;  // whoever dialled has given up
     }
   }
-  acknowledge(*stream, next, now);
+  acknowledge(*stream, next, echo, now);
   const std::span<const std::byte> bytes = segment.subspan(kHeadBytes);
   const bool ends = (flags & kEnds) != 0;
+  const std::uint64_t before = stream->next;
   if (!bytes.empty() || ends) take(*stream, offset, bytes, ends);
+  if (stream->next > before) stream->echo = sent_at;
 }
 
-void ByteStreams::acknowledge(Stream& stream, std::uint64_t next, io::Instant now) {
+void ByteStreams::acknowledge(Stream& stream, std::uint64_t next, io::Instant echo, io::Instant now) {
   REEL_CHECK(next <= stream.end());
   if (next <= stream.acknowledged) return;
   const std::uint64_t bytes = std::min(next, stream.written) - std::min(stream.acknowledged, stream.written);
   stream.out.erase(stream.out.begin(), stream.out.begin() + static_cast<std::ptrdiff_t>(bytes));
   stream.acknowledged = next;
   stream.sent = std::max(stream.sent, next);
-  stream.timeout = kTimeoutMin;
+  stream.round_trip.measured(now - echo);
+  stream.timeout = stream.round_trip.timeout();
   const bool waits = stream.acknowledged < stream.sent;
   stream.again_at = waits ? now + stream.timeout : io::kNever;
   stream.silent_at = waits ? now + real::kSilenceMax : io::kNever;
@@ -312,35 +348,24 @@ std::uint64_t ByteStreams::fragment(const Stream& stream, std::uint64_t offset) 
 }
 
 // The segment that begins there, as it is cut whenever it is sent.
-void ByteStreams::emit(Stream& stream, std::uint64_t offset) {
+void ByteStreams::emit(Stream& stream, std::uint64_t offset, io::Instant now) {
   REEL_CHECK(offset >= stream.acknowledged && offset <= stream.end());
   const std::uint64_t left = offset < stream.written ? stream.written - offset : 0;
   const std::uint64_t size = std::min(left, fragment(stream, offset));
   const bool ends = stream.closed && offset + size == stream.written;
-  io::Buffer segment = io::Buffer::allocate_unaligned(kHeadBytes + size);
   std::uint8_t flags = 0;
   if (stream.opener) flags |= kFromOpener;
   if (!stream.heard) flags |= kOpens;
   if (ends) flags |= kEnds;
-  segment.data()[0] = std::byte{flags};
-  io::store(segment.data() + 1, stream.id);
-  io::store(segment.data() + 9, offset);
-  io::store(segment.data() + 17, stream.next);
-  if (size > 0) {
-    std::memcpy(segment.data() + kHeadBytes, stream.out.data() + (offset - stream.acknowledged), size);
-  }
+  std::span<const std::byte> bytes;
+  if (size > 0) bytes = std::span(stream.out).subspan(offset - stream.acknowledged, size);
   stream.owes_acknowledgement = false;
   stream.sent = std::max(stream.sent, offset + size + (ends ? 1 : 0));
-  network_.send(stream.peer, io::parcel_of(std::move(segment).freeze()));
+  network_.send(stream.peer, segment_of({flags, stream.id, offset, stream.next, now, stream.echo}, bytes));
 }
 
 void ByteStreams::refuse(io::NodeId to, std::uint64_t id) {
-  io::Buffer segment = io::Buffer::allocate_unaligned(kHeadBytes);
-  segment.data()[0] = std::byte{kReset};
-  io::store(segment.data() + 1, id);
-  io::store(segment.data() + 9, std::uint64_t{0});
-  io::store(segment.data() + 17, std::uint64_t{0});
-  network_.send(to, io::parcel_of(std::move(segment).freeze()));
+  network_.send(to, segment_of({kReset, id, 0, 0, {}, {}}, {}));
 }
 
 void ByteStreams::flush(io::Instant now) {
@@ -352,31 +377,31 @@ void ByteStreams::flush(io::Instant now) {
       continue;
     }
     if (std::exchange(stream.speaks_first, false)) {
-      emit(stream, 0);
+      emit(stream, 0, now);
       stream.again_at = now + stream.timeout;
     }
     if (stream.again_at <= now) {
       reached("stream.sent_again");
       std::uint64_t offset = stream.acknowledged;
       for (int i = 0; i < kAgainMax && (i == 0 || offset < stream.sent); ++i) {
-        emit(stream, offset);
+        emit(stream, offset, now);
         if (offset >= stream.written) break;
         offset += std::min(stream.written - offset, fragment(stream, offset));
       }
-      stream.timeout = std::min(stream.timeout * 2, kTimeoutMax);
+      stream.timeout = std::max(stream.timeout, std::min(stream.timeout * 2, kDoubledMax));
       stream.again_at = now + stream.timeout;
     }
     std::uint64_t segments = (stream.sent - stream.acknowledged) / kSegmentBytesMax;
     const bool waits = stream.sent > stream.acknowledged;
     bool spoke = false;
     for (; stream.sent < stream.end() && segments < kWindowSegments; ++segments, spoke = true) {
-      emit(stream, stream.sent);
+      emit(stream, stream.sent, now);
     }
     if (spoke && !waits) {
       stream.again_at = now + stream.timeout;
       stream.silent_at = now + real::kSilenceMax;
     }
-    if (stream.owes_acknowledgement) emit(stream, stream.sent);
+    if (stream.owes_acknowledgement) emit(stream, stream.sent, now);
   }
   for (const auto& stream : over) {
     if (stream->silent_at <= now) reached("stream.silent");

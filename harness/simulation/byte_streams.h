@@ -5,15 +5,17 @@
 //
 // A stream is opened by whoever dials and named by 64 bits that its opener drew. Each segment is one parcel:
 //
-//   0       1            9            17          25
-//   | flags | stream id  | offset     | next      | bytes …
+//   0       1            9            17          25        33      41
+//   | flags | stream id  | offset     | next      | sent at | echo  | bytes …
 //
 //   offset  of the first byte in this direction of the stream; its end, once it is closed, counts as one byte more
 //   next    the first offset of the other direction that has not arrived: everything below is acknowledged
+//   echo    `sent at` of the segment that has moved `next` last, by its sender's clock (RFC 7323 §4)
 //
-// What is not acknowledged is sent again after a timeout that doubles; who acknowledges nothing for kSilenceMax
-// (io/real/transport.h) is gone, as with SocketDialer. A segment of a stream that nobody knows is answered with a reset. When
-// the world says that the connection of a pair has ended (net.reset, a crash), every stream between them is reset.
+// What is not acknowledged is sent again after a timeout that follows the round trip (RFC 6298), and doubles: a fixed one would fill a
+// thin link with copies. Who acknowledges nothing for kSilenceMax (io/real/transport.h) is gone, as with SocketDialer. A segment of a
+// stream that nobody knows is answered with a reset. When the world says that the connection of a pair has ended (net.reset, a crash),
+// every stream between them is reset.
 //
 // Bounds: kWindowSegments on their way, kOutMax written and not yet acknowledged before a writer waits. Cost: a copy into the
 // segment and one out of it. Nothing here draws: fragments and damage are keyed hashes of a seed, the stream and the offset.
@@ -75,11 +77,11 @@ class ByteStreams {
   class End;
   using Key = std::pair<io::NodeId, std::uint64_t>;
 
-  void emit(Stream& stream, std::uint64_t offset);
+  void emit(Stream& stream, std::uint64_t offset, io::Instant now);
   void reset(Stream& stream, const char* why);
   void refuse(io::NodeId to, std::uint64_t id);
   void take(Stream& stream, std::uint64_t offset, std::span<const std::byte> bytes, bool ends);
-  void acknowledge(Stream& stream, std::uint64_t next, io::Instant now);
+  void acknowledge(Stream& stream, std::uint64_t next, io::Instant echo, io::Instant now);
   [[nodiscard]] std::uint64_t fragment(const Stream& stream, std::uint64_t offset) const;
   void reached(std::string_view mark) const {
     if (options_.reached) options_.reached(mark);
