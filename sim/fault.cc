@@ -79,7 +79,7 @@ void Faults::moment(std::uint32_t number, io::NodeId whose) {
 }
 
 void Faults::begin(std::size_t index) {
-  if (healed_) return;
+  if (healed_ && index != chronic_) return;
   const FaultProgram& program = programs_[index];
   if (is_disk_state(program.kind) && program.kind != FaultKind::disk_latency) {
     const auto granted = [&](io::NodeId node) {
@@ -324,7 +324,7 @@ void Faults::pause(const FaultProgram& program, std::uint64_t strike, io::NodeId
   const std::uint32_t life = world_.life(node);
   world_.after(length_of(program, strike, 0), [this, node, life] {
     // A pause of a node outside the core lasts for ever; one that crashed meanwhile is another process now.
-    if (healed_ || world_.life(node) != life) return;
+    if ((healed_ && node != ailing_) || world_.life(node) != life) return;
     world_.resume(node);
     ledger_.settle(node, LossClass::down);
   });
@@ -587,6 +587,8 @@ void Faults::heal(std::span<const io::NodeId> core) {
 
 // Nothing holds back any more what they say to each other.
 void Faults::open_links(std::span<const io::NodeId> core) {
+  std::erase_if(cut_for_good_,
+                [&](const auto& link) { return contains(core, link.first) && contains(core, link.second); });
   apply_links();
   apply_disks();
   for (const io::NodeId a : core) {
@@ -596,8 +598,7 @@ void Faults::open_links(std::span<const io::NodeId> core) {
 
 void Faults::widen(std::span<const io::NodeId> core) {
   REEL_CHECK(healed_);
-  std::erase_if(cut_for_good_,
-                [&](const auto& link) { return contains(core, link.first) && contains(core, link.second); });
+  end_chronic();
   for (const io::NodeId node : core) mend(node);
   open_links(core);
 }
@@ -605,6 +606,7 @@ void Faults::widen(std::span<const io::NodeId> core) {
 std::vector<io::NodeId> Faults::partly_cut_from(std::span<const io::NodeId> core) const {
   std::vector<io::NodeId> nodes = world_.machines(MachineRole::node);
   std::erase_if(nodes, [&](io::NodeId node) {
+    if (node == ailing_) return false;
     const auto is_cut = [&](io::NodeId other) {
       return std::ranges::count(cut_for_good_, std::pair(node, other)) > 0 ||
              std::ranges::count(cut_for_good_, std::pair(other, node)) > 0;

@@ -3,7 +3,7 @@
 // trace and read back. Rare events are scheduled by drawing the time of the next one, never rolled per tick.
 //
 // Two phases: the programs run; then heal(core) ends every fault on the core at once, and everything outside
-// stays as broken as it is, or is broken for good now.
+// stays as broken as it is, or is broken for good now. relapse() lets one program go on all the same.
 #pragma once
 
 #include <array>
@@ -164,9 +164,16 @@ class Faults {
   // Of the others, those that are down, paused or cut from nodes stay so for ever, and each healthy one meets a drawn
   // end. Clients belong to the core when they are named in it.
   void heal(std::span<const io::NodeId> core);
-  // After heal(): everybody in `core`, the former core among them, is whole now.
+  // Once, after heal(): in one run of four, one program of the plan begins again and has no end. One that a cluster must bear keeps its
+  // targets; for a worse one a node outside of the core comes back, and ails. A link carries `kib_per_second_min` at least.
+  void relapse(std::span<const io::NodeId> core, std::uint32_t kib_per_second_min);
+  // That program, as it runs, and that node; nullptr and 0 if there is none.
+  const FaultProgram* chronic() const { return chronic_ ? &programs_[*chronic_] : nullptr; }
+  io::NodeId ailing() const { return ailing_; }
+  // After heal(): everybody in `core`, the former core among them, is whole now. A chronic fault ends; who ailed, and stays outside,
+  // is cut off.
   void widen(std::span<const io::NodeId> core);
-  // After heal(): running nodes that have a whole link to some nodes of the core, and not to all.
+  // After heal(): running nodes that have a whole link to some nodes of the core, and not to all; and who ails.
   [[nodiscard]] std::vector<io::NodeId> partly_cut_from(std::span<const io::NodeId> core) const;
   // After heal(): cuts one that is outside of the core from all nodes.
   void isolate(io::NodeId node);
@@ -227,6 +234,9 @@ class Faults {
   bool fails_again(io::NodeId node, const io::DiskRequest& request);
   bool fail_request(FaultKind kind, io::NodeId node, const io::DiskRequest& request, RequestFault& fault);
   void crash_at_request(const FaultProgram& program, std::uint64_t strike, io::NodeId node, bool is_heir);
+  // fault_chronic.cc
+  std::optional<std::size_t> draw_chronic(bool has_outsiders);
+  void end_chronic();
   // fault_clock.cc
   void set_clock(const FaultProgram& program, bool on);
   bool strikes_clock(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
@@ -306,6 +316,8 @@ class Faults {
     bool over = false;
   };
   std::vector<Downgrade> downgrades_;
+  std::optional<std::size_t> chronic_;  // in programs_
+  io::NodeId ailing_;
   bool started_ = false;
   bool healed_ = false;
 };

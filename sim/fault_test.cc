@@ -371,6 +371,36 @@ TEST(Faults, SomeNodesOutsideOfTheCoreStayPartlyCut) {
   EXPECT_GE(seen, 5u);
 }
 
+TEST(Faults, AChronicFaultGoesOnUntilTheCoreIsWidened) {
+  // It could end with its program, or never; or crash a node that the core needs.
+  const std::span<const NodeId> core = std::span(kNodes).first(3);
+  for (const FaultKind kind : {FaultKind::net_duplicate, FaultKind::node_crash, FaultKind::node_pause}) {
+    std::size_t seen = 0;
+    for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+      Cluster run(seed, plan_of(program_of(kind, 100, 200)));
+      const auto fires = [&] {
+        const std::uint64_t before = run.fired(kind);
+        run.run_ms(1500);
+        return run.fired(kind) > before;
+      };
+      run.run_ms(300);
+      run.faults.heal(core);
+      run.faults.relapse(core, 0);
+      if (run.faults.chronic() == nullptr) continue;
+      ++seen;
+      const NodeId ailing = run.faults.ailing();
+      EXPECT_EQ(ailing > core.back(), kind != FaultKind::net_duplicate);
+      EXPECT_EQ(run.faults.chronic()->targets, run.faults.partly_cut_from(core));
+      EXPECT_TRUE(fires() && fires()) << name_of(kind) << seed;
+      run.faults.widen(core);
+      EXPECT_TRUE(run.faults.partly_cut_from(core).empty());
+      run.run_ms(100);
+      EXPECT_FALSE(fires()) << name_of(kind) << seed;
+    }
+    EXPECT_GT(seen, 0u);
+  }
+}
+
 TEST(Faults, HealMendsTheCoreAndBreaksTheRestForGood) {
   // After healing, the core could still suffer, or lean on a machine outside of it.
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {

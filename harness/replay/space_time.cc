@@ -263,6 +263,8 @@ std::vector<std::string> SpaceTime::causes() const {
   for (const sim::FaultProgram& program : std::span(programs).first(std::min(programs.size(), kPlanLinesMax)))
     lines.push_back(describe(program, simulation_));
   if (programs.size() > kPlanLinesMax) lines.emplace_back("fault ... and others");
+  if (const sim::FaultProgram* chronic = simulation_.faults().chronic())
+    lines.push_back(describe(*chronic, simulation_));
   return lines;
 }
 

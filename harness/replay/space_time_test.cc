@@ -96,6 +96,25 @@ TEST(SpaceTime, TellsPartitionsAndRequestsApart) {
     EXPECT_TRUE(text.contains(words)) << words;
 }
 
+// A run that stands still beside a chronic fault could show only the storm, in which that had ended.
+TEST(SpaceTime, NamesAChronicFault) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    SimulationOptions options = harsh(seed);
+    options.cuts.requests = 5;
+    options.cuts.plan =
+        sim::FaultPlan::parse("net.bandwidth id=1 start=400000000 end=500000000 permille=900 length=9000000")
+            .value();
+    Simulation simulation(options);
+    const SpaceTime diagram(simulation);
+    simulation.between_events([&] { return simulation.faults().chronic() == nullptr; });
+    (void)simulation.run();
+    if (simulation.faults().chronic() == nullptr) continue;
+    EXPECT_TRUE(diagram.text({100'000, 200}).contains(" s on, 900 KiB/s"));
+    return;
+  }
+  FAIL() << "no run had one";
+}
+
 // Watching could change the run that is watched.
 TEST(SpaceTime, ChangesNothing) {
   Simulation watched(harsh(2));

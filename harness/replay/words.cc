@@ -48,8 +48,10 @@ std::string describe(const io::Parcel& parcel) {
 std::string describe(const sim::FaultProgram& program, const Simulation& simulation) {
   const io::Instant end = std::max(program.start, std::min(program.end, simulation.storm_end()));
   std::string text = "fault " + std::string(sim::name_of(program.kind)) + " #" + std::to_string(program.id) +
-                     " from " + span_text(program.start.ns) + " to " + span_text(end.ns);
-  if (program.permille != 0) text += ", " + std::to_string(program.permille) + " permille";
+                     " from " + span_text(program.start.ns) +
+                     (program.end == io::kNever ? " on" : " to " + span_text(end.ns));
+  const char* const unit = program.kind == sim::FaultKind::net_bandwidth ? " KiB/s" : " permille";
+  if (program.permille != 0) text += ", " + std::to_string(program.permille) + unit;
   if (program.count != 0) text += ", count " + std::to_string(program.count);
   if (program.mean.ns != 0) text += ", mean " + span_text(program.mean.ns);
   if (program.length.ns != 0) text += ", length " + span_text(program.length.ns);

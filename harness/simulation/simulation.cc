@@ -382,7 +382,7 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
     order.disk.power = true;
   }
   const bool may_start = stop.code != node::StopCode::forgotten || without_disk_.contains(node);
-  if (may_start && (!faults_->healed() || std::find(core_.begin(), core_.end(), node) != core_.end())) {
+  if (may_start && (!faults_->healed() || node == faults_->ailing() || std::ranges::count(core_, node) > 0)) {
     const auto mean = static_cast<std::uint64_t>(kRestartMean.ns);
     const std::uint64_t after =
         world().decisions().exponential(key(Drawn::restart, node, world().life(node)), mean);

@@ -223,7 +223,12 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool is_ruled_out_by_core(GroupId group, EntryId entry) const;
   bool is_whole_in_core(GroupId group, EntryId entry) const;
   void widen_core();
+  std::uint32_t kib_per_second_min() const;
+  std::uint64_t work_done() const;
+  void bear_chronic_fault();
   void end_partial_cuts();
+  bool is_settled() const;
+  bool needs_the_silent() const;
 
   // simulation_canaries.cc
   void send_canaries();

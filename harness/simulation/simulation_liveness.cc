@@ -13,6 +13,8 @@ namespace {
 constexpr io::Duration kSettleMax = io::seconds(120);
 // Where nobody promises that it can: what it does wrong, it does soon.
 constexpr io::Duration kSettleUnbounded = io::seconds(10);
+// What has not settled beside a chronic fault by then is slow, or stands still.
+constexpr io::Duration kChronicFor = io::seconds(40);
 // Until then a core may seem to have a leader that is gone.
 constexpr io::Duration kLeaderIsMissed = io::seconds(2);
 
@@ -104,9 +106,11 @@ std::uint64_t Simulation::requests_ended() const {
   return sum;
 }
 
+bool Simulation::is_settled() const { return clients_done() && !first_laggard(); }
+
 // True if all is answered and agreed on by then.
 bool Simulation::settle_within(io::Duration span) {
-  const auto waiting = [this] { return !clients_done() || first_laggard(); };
+  const auto waiting = [this] { return !is_settled(); };
   const io::Instant end = world().time() + span;
   while (true) {
     const std::uint64_t before = requests_ended();
@@ -266,9 +270,58 @@ void Simulation::heal_and_settle() {
   noticed_->storm_is_over();
   if (priorities_) priorities_->end();
   faults_->heal(healed());
+  faults_->relapse(healed(), kib_per_second_min());
   partly_cut_ = faults_->partly_cut_from(core_);
-  settle();
+  if (faults_->chronic() != nullptr) bear_chronic_fault();
+  if (!over()) settle();
   if (!partly_cut_.empty() && !over()) end_partial_cuts();
+}
+
+// Of a link on which heartbeats leave room for something else.
+std::uint32_t Simulation::kib_per_second_min() const {
+  constexpr std::int64_t kBytesPerHeartbeat = 512;  // a quarter of it is the heartbeat
+  const auto interval_of = [this](NodeId id) { return cluster_->options(id).group.heartbeat_interval.ns; };
+  const std::int64_t shortest = interval_of(std::ranges::min(voters_, {}, interval_of));
+  return static_cast<std::uint32_t>(io::seconds(kBytesPerHeartbeat * total_).ns / shortest / 1024);
+}
+
+// Changes whenever a client or a replica of the core gets further. Elections do not change it.
+std::uint64_t Simulation::work_done() const {
+  std::uint64_t sum = requests_ended();
+  for (const auto& memory : reader_memories_) sum += memory->position.value;
+  for (const auto& memory : bank_memories_) sum += memory->position.value;
+  for (const auto& memory : list_memories_) sum += memory->position.value;
+  for (const auto& memory : view_memories_) {
+    for (const auto& [group, next] : memory->applied) sum += next.value;
+  }
+  for (GroupId id(1); id.value <= total_; ++id) {
+    if (group_is_read_) sum += oracles().reader_group().done_with(id).value;
+    for (const NodeId node : core_) {
+      const node::Group* group = driver(node) == nullptr ? nullptr : driver(node)->node().group(id);
+      if (group != nullptr) sum += group->state().next_id().value;
+    }
+  }
+  return sum;
+}
+
+// Meanwhile the core may be as slow as it likes, but must not stand still. Then the fault ends, and the usual bounds hold.
+void Simulation::bear_chronic_fault() {
+  const sim::FaultProgram fault = *faults_->chronic();
+  const bool bounded = options_.mode == Mode::bounded;
+  const bool done = settle_within(bounded ? kChronicFor : kSettleUnbounded);
+  if (!done && !over() && bounded) {
+    const auto stands_still = [this, before = work_done()] { return work_done() == before && !is_settled(); };
+    const bool has_moved = advance_while(stands_still, patience_.value_or(kSettleMax * options_.scale));
+    if (!has_moved && !over() && !needs_the_silent())
+      world().fail("liveness", "liveness",
+                   "while " + std::string(name_of(fault.kind)) + " goes on, " + who_waits());
+  }
+  if (over()) return;
+  if (done) noticed_->marked("harness.served_despite_a_chronic_fault", world().time());
+  faults_->widen(healed());
+  partly_cut_ = faults_->partly_cut_from(core_);
+  const io::Duration queued = fault.kind == sim::FaultKind::net_bandwidth ? fault.length : io::Duration{};
+  wait(kLeaderIsMissed + queued);
 }
 
 // A leader keeps its office while a majority hears it, so a replica that does not may stay behind for ever; clients must be served
@@ -293,17 +346,20 @@ std::vector<NodeId> Simulation::healed() const {
   return machines;
 }
 
-void Simulation::settle() {
-  const bool bounded = options_.mode == Mode::bounded;
-  bool done = settle_within(bounded ? kSettleMax * options_.scale : kSettleUnbounded);
+bool Simulation::needs_the_silent() const {
   // A log client insists on its read: it gets no further while only the silent have that history whole.
   const auto reads_what_is_lost = [this](const auto& memory) {
     return memory->operations.any_open() && !first_laggard() &&
            is_lost_in_core(LogClientPlan().group, memory->position);
   };
-  if (!done && !over() && bounded &&
-      (waits_for_the_silent() || (backup_memory_ && core_lacks_history()) ||
-       std::ranges::any_of(log_memories_, reads_what_is_lost))) {
+  return waits_for_the_silent() || (backup_memory_ && core_lacks_history()) ||
+         std::ranges::any_of(log_memories_, reads_what_is_lost);
+}
+
+void Simulation::settle() {
+  const bool bounded = options_.mode == Mode::bounded;
+  bool done = settle_within(bounded ? kSettleMax * options_.scale : kSettleUnbounded);
+  if (!done && !over() && bounded && needs_the_silent()) {
     noticed_->marked("harness.a_group_waits_for_the_silent", world().time());
     widen_core();
     done = settle_within(kSettleMax * options_.scale);
