@@ -432,6 +432,7 @@ RunReport Simulation::run() {
   storm();
   if (!over()) heal_and_settle();
   if (!over() && settled_ && options_.mode == Mode::bounded) send_canaries();
+  end_partial_cuts();  // canaries may have called for an operator
   if (!over()) judge();
   // Only there does it show whether a node that nobody counted on has mended itself.
   const bool lost_much =

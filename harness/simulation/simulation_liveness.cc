@@ -274,7 +274,7 @@ void Simulation::heal_and_settle() {
   partly_cut_ = faults_->partly_cut_from(core_);
   if (faults_->chronic() != nullptr) bear_chronic_fault();
   if (!over()) settle();
-  if (!partly_cut_.empty() && !over()) end_partial_cuts();
+  end_partial_cuts();
 }
 
 // Of a link on which heartbeats leave room for something else.
@@ -325,16 +325,19 @@ void Simulation::bear_chronic_fault() {
 }
 
 // A leader keeps its office while a majority hears it, so a replica that does not may stay behind for ever; clients must be served
-// all the same. Only when such a node is gone altogether must the core agree.
+// all the same. Only when such a node is gone altogether must the core agree. Whoever an operator brings back meanwhile may be cut
+// from another one, which then has to go, too.
 void Simulation::end_partial_cuts() {
-  if (settled_ && options_.mode == Mode::bounded) send_canaries();
-  if (over()) return;
-  if (settled_ && !partly_cut_.empty())
-    noticed_->marked("harness.served_despite_a_partial_cut", world().time());
-  for (const NodeId node : std::exchange(partly_cut_, {})) faults_->isolate(node);
-  settled_ = false;
-  wait(kLeaderIsMissed);
-  if (!over()) settle();
+  while (!partly_cut_.empty() && !over()) {
+    if (settled_ && options_.mode == Mode::bounded) send_canaries();
+    if (over()) return;
+    if (settled_ && !partly_cut_.empty())
+      noticed_->marked("harness.served_despite_a_partial_cut", world().time());
+    for (const NodeId node : std::exchange(partly_cut_, {})) faults_->isolate(node);
+    settled_ = false;
+    wait(kLeaderIsMissed);
+    if (!over()) settle();
+  }
 }
 
 // The core and the clients; not those who take no part, for healing starts who is down.
