@@ -2,8 +2,11 @@
 // overflow the stack.
 #pragma once
 
+#include <cstdint>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <string_view>
+#include <utility>
 
 namespace reel::harness {
 
@@ -22,6 +25,13 @@ namespace reel::harness {
     if (!quoted && (c == '[' || c == '{') && ++depth > kDepthMax) return Json::value_t::discarded;
   }
   return Json::parse(text, nullptr, false);
+}
+
+// Nothing, unless it is one from 0 on that fits. (The library would cast whatever number is there.)
+template <class Number = std::uint64_t, class Json>
+[[nodiscard]] std::optional<Number> whole_number(const Json& json) {
+  if (!json.is_number_unsigned() || !std::in_range<Number>(json.template get<std::uint64_t>())) return std::nullopt;
+  return json.template get<Number>();
 }
 
 }  // namespace reel::harness

@@ -40,7 +40,7 @@ std::expected<CampaignHead, std::string> parse_head(std::string_view line) {
   if (json["reel_campaign"] != kVersion) return std::unexpected("it is of another version of campaign files");
   CampaignHead head;
   const auto number = [&](const char* key) -> std::uint64_t {
-    return json.contains(key) && json[key].is_number_unsigned() ? json[key].get<std::uint64_t>() : 0;
+    return json.contains(key) ? whole_number(json[key]).value_or(0) : 0;
   };
   head.seeds.first = number("first");
   head.seeds.last = number("last");

@@ -29,8 +29,9 @@ const Json& at(const Json& json, const char* key) {
   return *found;
 }
 std::uint64_t number(const Json& json, const char* what) {
-  if (!json.is_number_unsigned()) throw Wrong{std::string("'") + what + "' is not a whole number"};
-  return json.get<std::uint64_t>();
+  const auto found = whole_number(json);
+  if (!found) throw Wrong{std::string("'") + what + "' is not a whole number"};
+  return *found;
 }
 std::uint64_t number_at(const Json& json, const char* key) { return number(at(json, key), key); }
 std::string text_at(const Json& json, const char* key) {

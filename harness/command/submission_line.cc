@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/process/refusal.h"
+#include "harness/shallow_json.h"
 #include "io/ports/checksum.h"
 
 namespace reel::harness {
@@ -17,10 +18,11 @@ constexpr std::uint64_t kDeadlineMsMax = 86'400'000;  // a day
 using Problem = std::optional<std::string>;
 
 Problem take_number(const Json& value, std::uint64_t max, const char* name, std::uint64_t& out) {
-  if (!value.is_number_unsigned() || value.get<std::uint64_t>() > max) {
+  const auto found = whole_number(value);
+  if (!found || *found > max) {
     return std::string(name) + " must be a whole number from 0 to " + std::to_string(max);
   }
-  out = value.get<std::uint64_t>();
+  out = *found;
   return std::nullopt;
 }
 
