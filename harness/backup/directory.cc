@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <charconv>
 #include <nlohmann/json.hpp>
 #include <span>
 #include <utility>
@@ -22,6 +23,7 @@ using segments::Position;
 constexpr std::uintmax_t kManifestBytesMax = 256u << 20;
 constexpr int kFormat = 2;
 constexpr int kFormatWithoutCut = 1;  // each partition from its first transaction on
+constexpr std::string_view kForcedRun = "forced-";
 constexpr const char* kUnreadAdvice =
     "check its permissions and the device, and try again; only if it is lost for good, take it away and run "
     "`reel admin backup`";
@@ -54,11 +56,11 @@ std::string checksum_of(ordered_json json) {
 
 struct NoSuchNumber {};
 
-// The library would cast whatever number is there.
 template <class Number>
 Number number(const ordered_json& json) {
-  if (!json.is_number_unsigned() || !std::in_range<Number>(json.get<std::uint64_t>())) throw NoSuchNumber{};
-  return json.get<Number>();
+  const auto found = whole_number<Number>(json);
+  if (!found) throw NoSuchNumber{};
+  return *found;
 }
 
 // Of a field that earlier versions did not write.
@@ -148,15 +150,28 @@ void look_for_missing(BackupDirectory& backup) {
   }
 }
 
-bool is_unfinished(const std::string& name) {
-  return name == std::string(kBackupManifest) + kUnfinished || segments::successor_from(name);
+std::string name_of_forced_run(std::uint32_t at_s) { return std::string(kForcedRun) + std::to_string(at_s); }
+
+std::optional<std::uint32_t> forced_run_from(std::string_view name) {
+  if (!name.starts_with(kForcedRun)) return std::nullopt;
+  std::uint32_t at_s = 0;
+  std::from_chars(name.data() + kForcedRun.size(), name.data() + name.size(), at_s);
+  return name == name_of_forced_run(at_s) ? std::optional(at_s) : std::nullopt;
+}
+
+bool is_unfinished(std::string_view name) {
+  if (segments::successor_from(name)) return true;
+  if (!name.ends_with(kUnfinished)) return false;
+  name.remove_suffix(std::string_view(kUnfinished).size());
+  return name == kBackupManifest || forced_run_from(name);
 }
 
 std::expected<void, std::string> remove_unfinished(Files& files) {
   const auto names = files.list();
   if (!names) return std::unexpected(files.path() + ": " + names.error().message());
   const auto belongs = [](const std::string& name) {
-    return name == kBackupManifest || segments::name_from(name) || is_unfinished(name);
+    return name == kBackupManifest || segments::name_from(name) || forced_run_from(name) ||
+           is_unfinished(name);
   };
   if (!std::ranges::all_of(*names, belongs))
     return std::unexpected(files.path() +
@@ -197,6 +212,11 @@ std::vector<BackupDirectory::Gap> BackupDirectory::gaps(GroupId group) const {
   return gaps;
 }
 
+std::uint32_t BackupDirectory::forced_at_s(bool unfinished) const {
+  const std::uint32_t finished = manifest ? manifest->forced_at_s : 0;
+  return unfinished && !forced_runs.empty() ? std::max(finished, *forced_runs.rbegin()) : finished;
+}
+
 std::uint64_t BackupDirectory::cluster() const {
   if (manifest) return manifest->cluster;
   return segments.empty() ? 0 : segments.begin()->second.front().seal.stamp.cluster.value;
@@ -207,7 +227,10 @@ std::expected<BackupDirectory, std::string> open_backup(Files& files) {
   auto sealed = read_sealed_files(files, false);
   if (!sealed) return std::unexpected(sealed.error());
   if (!manifest) return std::unexpected(manifest.error());
-  BackupDirectory backup{files, std::move(*manifest), {}, std::move(sealed->findings)};
+  BackupDirectory backup{files, std::move(*manifest), {}, std::move(sealed->findings), {}};
+  for (const std::string& name : sealed->names) {
+    if (const auto at_s = forced_run_from(name)) backup.forced_runs.insert(*at_s);
+  }
   for (SealedFile& file : sealed->files) {
     const bool ours = file.seal.stamp.node == NodeId() && file.seal.summary.kind == FileKind::segment;
     if (!ours)
@@ -252,6 +275,14 @@ std::expected<void, std::string> write_manifest(Files& files, const BackupManife
   json["checksum"] = checksum_of(json);
   const std::string text = json.dump(1) + "\n";
   return write_durably(files, kBackupManifest, {std::as_bytes(std::span(text.data(), text.size()))});
+}
+
+std::expected<void, std::string> add_forced_run(Files& files, std::uint32_t forced_at_s) {
+  return write_durably(files, name_of_forced_run(forced_at_s), {});
+}
+
+void remove_forced_run(Files& files, std::uint32_t forced_at_s) {
+  std::ignore = files.remove(name_of_forced_run(forced_at_s));
 }
 
 const char* advice_for(const SealedFinding& finding) {

@@ -3,6 +3,7 @@
 //   backup.json                         which cluster, how many partitions, and what the last finished run has of each
 //   segment-00000001-0000000000000001   the first entries of partition 0
 //   segment-00000001-0000000000000c35   …
+//   forced-1767225600                   empty: a run without a majority began at this time, and may have left more than backup.json has
 //
 // Segments are laid out as those of a node (node/segments/FORMAT.md), so `reel disk verify` and `reel disk dump` read them, too.
 // Their entries are numbered anew, 1, 2, 3, … in term 1: only those with transactions are here, and terms and indexes belong to
@@ -21,6 +22,7 @@
 #include <expected>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -61,6 +63,8 @@ struct BackupDirectory {
   std::optional<BackupManifest> manifest;  // none: no run was finished
   std::map<GroupId, std::vector<SealedFile>> segments;
   std::vector<SealedFinding> findings;  // of seals, indexes, and what is missing between or behind files
+  std::set<std::uint32_t>
+      forced_runs;  // BackupManifest::forced_at_s, of runs that did not come to write it there
 
   // Where the partition's copy ends.
   [[nodiscard]] segments::Position end(GroupId group) const;
@@ -74,6 +78,8 @@ struct BackupDirectory {
     segments::Position end;
   };
   [[nodiscard]] std::vector<Gap> gaps(GroupId group) const;
+  // As BackupManifest::forced_at_s; `unfinished`: also of what interrupted runs have left.
+  [[nodiscard]] std::uint32_t forced_at_s(bool unfinished) const;
   // Of any partition; 0: there is nothing here.
   [[nodiscard]] std::uint64_t cluster() const;
 };
@@ -88,6 +94,11 @@ struct BackupDirectory {
 
 // As a file with this name, all of it or the one before.
 [[nodiscard]] std::expected<void, std::string> write_manifest(Files& files, const BackupManifest& manifest);
+
+// Before a run writes what no majority has vouched for; until a manifest says as much, or a majority has.
+[[nodiscard]] std::expected<void, std::string> add_forced_run(Files& files, std::uint32_t forced_at_s);
+// One that stays makes a restore too careful, and does no other harm.
+void remove_forced_run(Files& files, std::uint32_t forced_at_s);
 
 // What an operator is to do about a finding, and whether that begins with removing its file.
 [[nodiscard]] const char* advice_for(const SealedFinding& finding);

@@ -53,6 +53,22 @@ TEST_F(BackupOnDisk, AFirstSealOfZerosIsMended) {
   EXPECT_TRUE(open_backup(files).value().findings.empty());
 }
 
+// What an interrupted run has copied without a majority could be restored as a whole log; or a stranger's file be taken for ours.
+TEST_F(BackupOnDisk, AForcedRunCountsForWhatIsUnfinished) {
+  ASSERT_TRUE(add_forced_run(files, 1000));
+  ASSERT_TRUE(add_forced_run(files, 200));
+  const BackupDirectory backup = open_for_writing(files, io::ClusterId(7)).value();
+  EXPECT_EQ(backup.forced_at_s(true), 1000u);
+  EXPECT_EQ(backup.forced_at_s(false), 0u);
+  remove_forced_run(files, 1000);
+  EXPECT_EQ(open_backup(files).value().forced_at_s(true), 200u);
+  for (const char* name : {"forced-", "forced-07", "forced-7.txt", "forced-4294967296"}) {
+    ASSERT_TRUE(write_durably(files, name, {}));
+    EXPECT_FALSE(open_for_writing(files, io::ClusterId(7))) << name;
+    ASSERT_EQ(files.remove(name), std::error_code());
+  }
+}
+
 // Backups of earlier versions could be refused.
 TEST_F(BackupOnDisk, AManifestWithoutAChecksumIsRead) {
   const std::string_view text =

@@ -55,9 +55,16 @@ BackupExtent extent_of(BackupQuestions& cluster, const PartitionChoice& choice) 
 
 BackupRun::BackupRun(BackupQuestions& cluster, const BackupDirectory& before, BackupExtent extent,
                      CopyOptions options)
-    : cluster_(cluster), before_(before), extent_(std::move(extent)), options_(options) {
+    : cluster_(cluster),
+      before_(before),
+      extent_(std::move(extent)),
+      options_(options),
+      forced_runs_(before.forced_runs) {
   extent_.manifest.cluster = options.cluster.value;
   if (before.manifest) inherit(*before.manifest);
+  if (manifest().forced_at_s <= before.forced_at_s(false)) return;
+  if (const auto added = add_forced_run(before.files, manifest().forced_at_s); !added) refuse(added.error());
+  forced_runs_.insert(manifest().forced_at_s);
 }
 
 void BackupRun::inherit(const BackupManifest& earlier) {
@@ -91,6 +98,10 @@ CopiedRange BackupRun::copy(GroupId group) {
 
 void BackupRun::finish() {
   if (const auto written = write_manifest(before_.files, manifest()); !written) refuse(written.error());
+  const bool is_of_all = extent_.ends.size() == manifest().partitions;  // it has taken in whatever was left
+  for (const std::uint32_t at_s : std::exchange(forced_runs_, {})) {
+    if (is_of_all || at_s <= manifest().forced_at_s) remove_forced_run(before_.files, at_s);
+  }
 }
 
 void BackupRun::check() {

@@ -54,6 +54,7 @@ class BackupRun {
   const BackupDirectory& before_;
   BackupExtent extent_;
   CopyOptions options_;
+  std::set<std::uint32_t> forced_runs_;  // as BackupDirectory's, with this one
   std::uint64_t written_bytes_ = 0;
 };
 

@@ -125,10 +125,8 @@ Exit restore(const RestoreFlags& flags) {
   if (total > existing)
     static_cast<void>(cluster.ask<PartitionsResult>(CreatePartitionsCall{total}, "its partitions"));
   // Before the first entry: whatever interrupts this, nobody takes the result for a whole log.
-  if (backup.manifest && backup.manifest->forced_at_s != 0) {
-    static_cast<void>(
-        cluster.ask<PartitionsResult>(MarkForcedCall{backup.manifest->forced_at_s}, "the mark"));
-  }
+  if (const std::uint32_t forced_at_s = backup.forced_at_s(flags.unfinished); forced_at_s != 0)
+    static_cast<void>(cluster.ask<PartitionsResult>(MarkForcedCall{forced_at_s}, "the mark"));
 
   std::uint64_t transactions = 0;
   Marks firsts;

@@ -225,6 +225,7 @@ std::expected<SealedDirectory, std::string> read_sealed_files(Files& files, bool
   }
   for (const FileName& name : names) inspection.look_at(files.open(text_of(name), Files::Access::read), name);
   inspection.look_for_gaps();
+  found.names = *listed;
   return found;
 }
 

@@ -43,8 +43,9 @@ struct SealedFile {
 struct SealedDirectory {
   std::vector<SealedFile> files;  // those with a whole seal, in the order of their names
   std::vector<SealedFinding> findings;
-  std::uint64_t unfinished = 0;  // files that are being made, or that a crash left: the node removes those
-  std::uint64_t bytes = 0;       // that were read
+  std::vector<std::string> names;  // of all that is there
+  std::uint64_t unfinished = 0;    // files that are being made, or that a crash left: the node removes those
+  std::uint64_t bytes = 0;         // that were read
 };
 
 // Beside the segments of a backup (backup/directory.h); a node has no such file.

@@ -396,6 +396,30 @@ class Backup(unittest.TestCase):
         self.admin(restored, "backup")
         self.assertGreater(json.loads((self.backup / "backup.json").read_text())["forced_at_s"], 0)
 
+    def test_an_interrupted_copy_without_a_majority_says_so(self):
+        """Only the manifest could know it, which is written last."""
+        original = self.cluster("original")
+        original.append([b"%d" % i for i in range(50)])
+        original.wait_for_leader()
+        survivor, *others = original.nodes
+        original.kill(*others)
+        original.wait_until("nobody to lead", lambda s: s.get(survivor, {}).get("ready") and leader_of(s) is None)
+        obstacle = self.backup / "backup.json.new"
+        (obstacle / "in the way").mkdir(parents=True)
+        self.refused("backup.json", "admin", "backup", *original.connect(survivor), "--dir", self.backup, "--unsafe")
+        shutil.rmtree(obstacle)
+        restored = self.cluster("restored", number=original.number, nodes=1)
+        self.assertEqual(self.admin(restored, "restore", "--unfinished")["transactions"], 50)
+        self.assertIn(b"restored without a majority", restored.run("status", *restored.connect()))
+        restored.kill()
+        # The majority is back, and vouches for all of it.
+        for node in others:
+            original.start(node)
+        original.wait_for_leader()
+        self.admin(original, "backup")
+        self.assertEqual(list(self.backup.glob("forced-*")), [])
+        self.assertEqual(json.loads((self.backup / "backup.json").read_text())["forced_at_s"], 0)
+
     def rot(self, cluster, text):
         """One bit of it changes on every disk."""
         for node in cluster.nodes:
