@@ -191,8 +191,16 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   // simulation_liveness.cc
   struct Laggard {
     const char* what;
-    NodeId node;    // none: it is a client
-    GroupId group;  // none: all of them
+    NodeId node;             // none: it is a client
+    GroupId group;           // none: all of them
+    std::string_view who{};  // if `what` does not say so
+  };
+  // A client or a replica, in one thing that it has to get done.
+  struct Party {
+    std::string_view name;
+    std::uint64_t number = 0;  // among those of that name
+    GroupId group{};           // that it follows; none: it asks
+    auto operator<=>(const Party&) const = default;
   };
   template <class Predicate>
   bool advance_while(const Predicate& keep_going, io::Duration span);
@@ -203,7 +211,10 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool is_left_to_an_operator();
   template <class Visit>
   void for_each_asking_client(const Visit& visit) const;
+  template <class Visit>
+  void for_each_following_client(const Visit& visit) const;
   bool clients_done() const;
+  std::uint64_t answered_to_operator() const;
   std::uint64_t requests_ended() const;
   bool settle_within(io::Duration span);
   bool operator_done() const;
@@ -224,7 +235,10 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   bool is_whole_in_core(GroupId group, EntryId entry) const;
   void widen_core();
   std::uint32_t kib_per_second_min() const;
+  TxnId next_id_at(NodeId node, GroupId group) const;
   std::uint64_t work_done() const;
+  std::map<Party, std::uint64_t> unfinished() const;
+  bool everybody_moves(io::Duration span);
   void bear_chronic_fault();
   void end_partial_cuts();
   bool is_settled() const;

@@ -68,12 +68,15 @@ bool Simulation::operator_done() const {
   return true;
 }
 
-// visit(what it is called, its operations that have ended, all that it has to make)
+// visit(who, its operations that have ended, all that it has to make)
 template <class Visit>
 void Simulation::for_each_asking_client(const Visit& visit) const {
   const auto each_of = [&](const char* name, const auto& memories, std::uint64_t operations) {
-    for (const auto& memory : memories) visit(name, memory->operations.ended, capped(operations));
+    for (std::size_t i = 0; i < memories.size(); ++i)
+      visit(Party{name, i}, memories[i]->operations.ended, capped(operations));
   };
+  for (std::size_t i = 0; i < append_memories_.size(); ++i)
+    visit(Party{"an appender", i}, append_memories_[i]->answered.value, append_memories_[i]->total);
   each_of("a log client", log_memories_, shape_.log_operations);
   each_of("a lock client", lock_memories_, shape_.lock_operations);
   each_of("a stream client", stream_memories_, shape_.streams);
@@ -81,28 +84,52 @@ void Simulation::for_each_asking_client(const Visit& visit) const {
   each_of("a list client", list_memories_, shape_.list_operations);
   each_of("a view client", view_memories_, shape_.view_operations);
   each_of("a query client", query_memories_, shape_.query_operations);
-  visit("the reader group's operator", group_admin_memory_.answered, capped(shape_.group_admin_operations));
+  visit(Party{"the reader group's operator"}, group_admin_memory_.answered,
+        capped(shape_.group_admin_operations));
   if (backup_memory_)
-    visit("the backup client", backup_memory_->steps,
+    visit(Party{"the backup client"}, backup_memory_->steps,
           backup_steps(shape_.backup_generations, shape_.backup_runs));
 }
 
-bool Simulation::clients_done() const {
-  for (const auto& memory : append_memories_) {
-    if (memory->answered.value < memory->total) return false;
+// visit(who, the next transaction that it will see of who.group), of the clients that have to see all of them.
+template <class Visit>
+void Simulation::for_each_following_client(const Visit& visit) const {
+  for (std::size_t i = 0; i < reader_memories_.size(); ++i) {
+    const ReaderMemory& reader = *reader_memories_[i];
+    if (reader.takes_part) visit(Party{"a reader", i, reader.group}, reader.position);
   }
+  const auto each_of = [&](const char* name, const auto& memories, GroupId group) {
+    for (std::size_t i = 0; i < memories.size(); ++i) {
+      if (memories[i]->lives > 0) visit(Party{name, i, group}, memories[i]->position);
+    }
+  };
+  each_of("a teller", bank_memories_, kBankGroup);
+  each_of("a list client", list_memories_, kListGroup);
+  for (GroupId group(1); group.value <= total_ && group_is_read_; ++group)
+    visit(Party{"the reader group", 0, group}, oracles().reader_group().done_with(group));
+  for (std::size_t i = 0; i < view_memories_.size(); ++i) {
+    if (view_memories_[i]->closed) continue;
+    for (const auto& [group, next] : view_memories_[i]->applied) visit(Party{"a view", i, group}, next);
+  }
+}
+
+bool Simulation::clients_done() const {
   bool done = true;
   for_each_asking_client(
-      [&](const char*, std::uint64_t ended, std::uint64_t all) { done = done && ended >= all; });
+      [&](const Party&, std::uint64_t ended, std::uint64_t all) { done = done && ended >= all; });
   return done && operator_done();
 }
 
-std::uint64_t Simulation::requests_ended() const {
+std::uint64_t Simulation::answered_to_operator() const {
   std::uint64_t sum = 0;
-  for (const auto& memory : append_memories_) sum += memory->answered.value;
-  for_each_asking_client([&sum](const char*, std::uint64_t ended, std::uint64_t) { sum += ended; });
   if (!operator_memory_) return sum;
   for (const auto& [group, stream] : operator_memory_->streams) sum += stream.answered;
+  return sum;
+}
+
+std::uint64_t Simulation::requests_ended() const {
+  std::uint64_t sum = answered_to_operator();
+  for_each_asking_client([&sum](const Party&, std::uint64_t ended, std::uint64_t) { sum += ended; });
   return sum;
 }
 
@@ -147,34 +174,17 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
         high_water[id_of_group - 1] = std::max(high_water[id_of_group - 1], group->state().next_id());
     }
   }
-  const auto is_behind = [&](GroupId group, TxnId next) {
-    return next < high_water[group.value - 1] && !is_lost_in_core(group, next);
-  };
-  for (const auto& reader : reader_memories_) {
-    if (reader->takes_part && is_behind(reader->group, reader->position))
-      return Laggard{"a reader is behind", {}, reader->group};
-  }
-  const auto any_is_behind = [&](const auto& memories, GroupId group) {
-    return std::ranges::any_of(memories, [&](const auto& memory) {
-      return memory->lives > 0 && is_behind(group, memory->position);
-    });
-  };
-  if (any_is_behind(bank_memories_, kBankGroup)) return Laggard{"a teller is behind", {}, kBankGroup};
-  if (any_is_behind(list_memories_, kListGroup)) return Laggard{"a list client is behind", {}, kListGroup};
-  for (std::uint32_t group = 1; group <= total_ && group_is_read_; ++group) {
-    if (is_behind(GroupId(group), oracles().reader_group().done_with(GroupId(group))))
-      return Laggard{"the reader group is behind", {}, GroupId(group)};
-  }
+  std::optional<Laggard> behind;
+  for_each_following_client([&](const Party& party, TxnId next) {
+    if (!behind && next < high_water[party.group.value - 1] && !is_lost_in_core(party.group, next))
+      behind = Laggard{" is behind", {}, party.group, party.name};
+  });
+  if (behind) return behind;
   // Where nothing more is written, a share that nobody reads is not behind.
   for (const auto& memory : member_memories_) {
     for (const client::ShareState& share : memory->unsettled) {
       if (!is_lost_in_core(share.partition, share.next))
         return Laggard{"a member does not read all of its shares", {}, share.partition};
-    }
-  }
-  for (const auto& memory : view_memories_) {
-    for (const auto& [group, next] : memory->applied) {
-      if (!memory->closed && is_behind(group, next)) return Laggard{"a view is behind", {}, group};
     }
   }
   return std::nullopt;
@@ -285,33 +295,62 @@ std::uint32_t Simulation::kib_per_second_min() const {
   return static_cast<std::uint32_t>(io::seconds(kBytesPerHeartbeat * total_).ns / shortest / 1024);
 }
 
+// Of a replica that is down, or lacks the partition: 0.
+TxnId Simulation::next_id_at(NodeId node, GroupId id) const {
+  const node::Group* group = driver(node) == nullptr ? nullptr : driver(node)->node().group(id);
+  return group == nullptr ? TxnId() : group->state().next_id();
+}
+
 // Changes whenever a client or a replica of the core gets further. Elections do not change it.
 std::uint64_t Simulation::work_done() const {
   std::uint64_t sum = requests_ended();
-  for (const auto& memory : reader_memories_) sum += memory->position.value;
-  for (const auto& memory : bank_memories_) sum += memory->position.value;
-  for (const auto& memory : list_memories_) sum += memory->position.value;
-  for (const auto& memory : view_memories_) {
-    for (const auto& [group, next] : memory->applied) sum += next.value;
-  }
-  for (GroupId id(1); id.value <= total_; ++id) {
-    if (group_is_read_) sum += oracles().reader_group().done_with(id).value;
-    for (const NodeId node : core_) {
-      const node::Group* group = driver(node) == nullptr ? nullptr : driver(node)->node().group(id);
-      if (group != nullptr) sum += group->state().next_id().value;
-    }
+  for_each_following_client([&sum](const Party&, TxnId next) { sum += next.value; });
+  for (GroupId group(1); group.value <= total_; ++group) {
+    for (const NodeId node : core_) sum += next_id_at(node, group).value;
   }
   return sum;
 }
 
-// Meanwhile the core may be as slow as it likes, but must not stand still. Then the fault ends, and the usual bounds hold.
+// Who has something left to do, and how far each has come.
+std::map<Simulation::Party, std::uint64_t> Simulation::unfinished() const {
+  std::map<Party, std::uint64_t> parties;
+  for_each_asking_client([&](const Party& party, std::uint64_t ended, std::uint64_t all) {
+    if (ended < all) parties[party] = ended;
+  });
+  if (!operator_done()) parties[{"the operator"}] = answered_to_operator();
+  const auto follows = [&](const Party& party, TxnId next) {
+    const auto is_ahead = [&](NodeId node) { return next < next_id_at(node, party.group); };
+    if (std::ranges::any_of(core_, is_ahead)) parties[party] = next.value;
+  };
+  for_each_following_client(follows);
+  for (GroupId group(1); group.value <= total_; ++group) {
+    for (const NodeId node : core_) follows({"a replica", node.value, group}, next_id_at(node, group));
+  }
+  return parties;
+}
+
+// True as soon as everybody who has something left to do now has got further, or all has settled. Some may have to wait for others, and
+// for as long as those have work; so it is false only when nobody has got further for `span`.
+bool Simulation::everybody_moves(io::Duration span) {
+  std::map<Party, std::uint64_t> unmoved = unfinished();
+  do {
+    const auto stands_still = [this, before = work_done()] { return work_done() == before && !is_settled(); };
+    if (!advance_while(stands_still, span)) return false;
+    std::erase_if(unmoved, [now = unfinished()](const auto& was) {
+      const auto is = now.find(was.first);
+      return is == now.end() || is->second != was.second;
+    });
+  } while (!unmoved.empty() && !is_settled());
+  return true;
+}
+
+// Meanwhile the core may be as slow as it likes, but nobody must stand still. Then the fault ends, and the usual bounds hold.
 void Simulation::bear_chronic_fault() {
   const sim::FaultProgram fault = *faults_->chronic();
   const bool bounded = options_.mode == Mode::bounded;
   const bool done = settle_within(bounded ? kChronicFor : kSettleUnbounded);
   if (!done && !over() && bounded) {
-    const auto stands_still = [this, before = work_done()] { return work_done() == before && !is_settled(); };
-    const bool has_moved = advance_while(stands_still, patience_.value_or(kSettleMax * options_.scale));
+    const bool has_moved = everybody_moves(patience_.value_or(kSettleMax * options_.scale));
     if (!has_moved && !over() && !needs_the_silent())
       world().fail("liveness", "liveness",
                    "while " + std::string(name_of(fault.kind)) + " goes on, " + who_waits());
@@ -450,7 +489,8 @@ std::string Simulation::who_waits() const {
   if (!laggard)
     return "the healed core did not answer every request within the bound" + unanswered_clients() +
            core_state({});
-  std::string text = std::string("the healed core did not agree within the bound: ") + laggard->what;
+  std::string text =
+      "the healed core did not agree within the bound: " + std::string(laggard->who) + laggard->what;
   if (laggard->node == NodeId()) {
     text += reader_positions(laggard->group);
   } else {
@@ -461,16 +501,10 @@ std::string Simulation::who_waits() const {
 
 std::string Simulation::unanswered_clients() const {
   std::string text;
-  for (std::size_t i = 0; i < append_memories_.size(); ++i) {
-    const AppendMemory& memory = *append_memories_[i];
-    if (memory.answered.value >= memory.total) continue;
-    text += "; client " + std::to_string(kFirstClient + i) + " answered " +
-            std::to_string(memory.answered.value) + " of " + std::to_string(memory.total) + " (submitted " +
-            std::to_string(memory.submitted.value) + ")";
-  }
-  for_each_asking_client([&](const char* name, std::uint64_t ended, std::uint64_t all) {
-    if (ended < all)
-      text += std::string("; ") + name + " answered " + std::to_string(ended) + " of " + std::to_string(all);
+  for_each_asking_client([&](const Party& party, std::uint64_t ended, std::uint64_t all) {
+    if (ended >= all) return;
+    text += "; " + std::string(party.name) + " (no. " + std::to_string(party.number + 1) + ") answered " +
+            std::to_string(ended) + " of " + std::to_string(all);
   });
   if (!operator_done()) {
     text += "; the operator knows of " + std::to_string(operator_memory_->partitions) + " of " +

@@ -91,6 +91,33 @@ TEST(Simulation, TheHealedCoreIsAskedForSomethingNewButNotForEverything) {
   EXPECT_GT(cut_short, 0u);
 }
 
+// Appenders that are slow beside a chronic fault could hide that readers get nothing as long as it lasts.
+TEST(Simulation, WhoGetsFurtherHidesNobodyWhoStandsStill) {
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    SimulationOptions options = seeded(seed);
+    options.workload = Workload::feed;
+    options.cuts.requests = 5;
+    options.cuts.plan =
+        sim::FaultPlan::parse("net.duplicate id=1 start=400000000 end=500000000 permille=1").value();
+    Tampering tampering;
+    Simulation simulation(options, {}, tampering.between());
+    tampering.replies = [&](ClientReply& reply) {
+      if (!simulation.core().empty() && simulation.faults().chronic() == nullptr) return;
+      const bool is_early = simulation.world().time() < simulation.storm_end() + io::seconds(50);
+      if (std::holds_alternative<FeedResult>(reply) ||
+          (is_early && std::holds_alternative<AppendResult>(reply)))
+        reply = error_of(ErrorCode::unavailable, "ask again");
+    };
+    const std::string failure = failure_of(simulation.run());
+    if (failure.empty()) continue;
+    EXPECT_TRUE(failure.starts_with("liveness: while net.duplicate goes on") &&
+                failure.contains("a reader is behind"))
+        << failure;
+    return;
+  }
+  FAIL() << "no run was stuck";
+}
+
 // The production adapters could see nothing of what the network does to their bytes, or bring something of the real world into
 // a run, which then could never be played again.
 TEST(Simulation, TheProductionAdaptersAreRepeatable) {
