@@ -134,7 +134,8 @@ void ServiceWatch::on_event(Life& life, const node::Node& node, io::Instant now,
     --life.on_disk;
   } else if (const auto* request = std::get_if<node::Request>(&event)) {
     const node::Group* group = group_read_by(node, request->body);
-    life.open[request->call] = {request->body, now, group == nullptr ? TxnId() : group->state().next_id(),
+    life.open[request->call] = {request->body, now,
+                                group == nullptr ? std::nullopt : std::optional(group->state().next_id()),
                                 joins_a_queue(node, request->body)};
   } else if (const auto* cancelled = std::get_if<node::Cancelled>(&event)) {
     const auto call = life.open.find(cancelled->call);
@@ -158,18 +159,19 @@ ServiceWatch::Finding ServiceWatch::check_answer(const node::Node& node, const C
   const auto* fed = std::get_if<FeedResult>(&reply);
   const TxnId told = fed == nullptr ? std::get<TransactionResult>(reply).high_water : fed->high_water;
   // The step that brought the call may have applied more behind its answer.
-  const TxnId least = now == call.asked_at ? TxnId() : call.high_water;
+  const TxnId least = now == call.asked_at ? TxnId() : call.high_water.value_or(TxnId());
   if (told < least || told > group->state().next_id()) {
     return model::violation("call-answer", "a reader is told of a high-water mark of ", told,
-                            ", which has gone from ", call.high_water, " to ", group->state().next_id());
+                            ", which has gone from ", least, " to ", group->state().next_id());
   }
   return fed == nullptr ? std::nullopt
                         : check_feed(node, *call_in<FeedCall>(call.body), *fed, now - call.asked_at);
 }
 
 ServiceWatch::Finding ServiceWatch::check_idle(const node::Node& node, const Call& call, io::Instant now) {
+  // Who asked for a partition that was not here waits for a majority of partition 0, also when it has come meanwhile.
+  if (!call.high_water) return std::nullopt;
   const node::Group* group = group_read_by(node, call.body);
-  if (group == nullptr) return std::nullopt;
   const node::GroupOptions& options = node.options().group;
   const io::Duration repair_max = options.election_timeout * 2 + options.heartbeat_interval;
   if (!group->core().faults().empty() && now - call.asked_at <= repair_max) return std::nullopt;

@@ -35,7 +35,8 @@ class ServiceWatch {
   struct Call {
     io::Parcel body;
     io::Instant asked_at;
-    TxnId high_water;  // of its partition, then
+    std::optional<TxnId>
+        high_water;  // of the partition that it reads, then; none: that was not here, or it is no read
     bool outlives_its_caller = false;
   };
   struct Life {
