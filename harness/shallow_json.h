@@ -30,7 +30,8 @@ namespace reel::harness {
 // Nothing, unless it is one from 0 on that fits. (The library would cast whatever number is there.)
 template <class Number = std::uint64_t, class Json>
 [[nodiscard]] std::optional<Number> whole_number(const Json& json) {
-  if (!json.is_number_unsigned() || !std::in_range<Number>(json.template get<std::uint64_t>())) return std::nullopt;
+  if (!json.is_number_unsigned() || !std::in_range<Number>(json.template get<std::uint64_t>()))
+    return std::nullopt;
   return json.template get<Number>();
 }
 

@@ -649,6 +649,7 @@ Group::Footprint Group::footprint() const {
   }
   return {.calls = to_leader + feeds_.size() + lookups_.size() + reads_ready_.size(),
           .calls_to_leader = to_leader,
+          .asks = asks_.size(),
           .sessions_in_flight = overlay_.sessions(),
           .first_in_tail = core_.last_index() + 1 - tail_.size(),
           .bytes_read = bytes_read - largest,

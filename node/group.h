@@ -243,6 +243,7 @@ class Group {
   struct Footprint {
     std::size_t calls = 0;            // without an answer; appends and resolves also when they are cancelled
     std::size_t calls_to_leader = 0;  // of them: what only a leader can go on with
+    std::size_t asks = 0;             // of other nodes, without an answer
     std::size_t sessions_in_flight = 0;  // of entries that are not applied
     Index first_in_tail;                 // from there on the log's bodies are at hand
     std::uint64_t bytes_read = 0;        // of other bodies that are, but for the largest
@@ -452,7 +453,7 @@ class Group {
   bool ask_for_bodies(Context& context);
   NodeId whom_to_ask();
   bool is_coming(EntryId entry) const;
-  bool bring_bodies(NodeId to, const FetchRequest& request, Context& context);
+  bool bring_bodies(NodeId to, FetchRequest& request, Context& context);
   void take_bodies(const FetchReply& reply, Context& context);
   bool collect_repairs(Context& context);
   void keep(Index index, Bytes payload);
@@ -501,7 +502,7 @@ class Group {
   void restore_log(const segments::Summary& snapshot, Context& context);
   void end_catch_up(const Context& context);
   void on_ask(NodeId from, const PeerBody& body, Context& context);
-  bool answer_ask(const Ask& ask, Context& context);
+  bool answer_ask(Ask& ask, Context& context);
   void retry_asks(Context& context);
   void mend(Context& context);
   [[nodiscard]] std::optional<Index> next_from_log() const;

@@ -246,11 +246,12 @@ bool Group::ask_for_bodies(Context& context) {
   return true;
 }
 
-// Out of the log, or, where that begins behind the entry, out of history. False: it waits for the disk.
-bool Group::bring_bodies(NodeId to, const FetchRequest& request, Context& context) {
+// Out of the log, or, where that begins behind the entry, out of history. False: it waits for the disk, and what is not here is
+// struck from the request: else blocks that the cache cannot hold at once would be read by turns for ever.
+bool Group::bring_bodies(NodeId to, FetchRequest& request, Context& context) {
   FetchReply reply;
   std::uint64_t bytes = 0;
-  bool waits = false;
+  std::vector<EntryId> pending;
   for (const EntryId wanted : request.wanted) {
     std::expected<Entry, segments::Lack> found = std::unexpected(segments::Lack::beyond);
     if (wanted.index <= core_.base().index || core_.fault_at(wanted.index) != nullptr) {
@@ -258,13 +259,16 @@ bool Group::bring_bodies(NodeId to, const FetchRequest& request, Context& contex
     } else if (const auto identity = core_.at(wanted.index)) {
       found = Entry{*identity, {}};
     }
-    if (!found) waits = waits || found.error() == segments::Lack::pending;
+    if (!found && found.error() == segments::Lack::pending) pending.push_back(wanted);
     if (!found || found->identity.id() != wanted) continue;
     bytes += found->identity.size;
     if (bytes > kFetchBytesMax && !reply.entries.empty()) break;
     reply.entries.push_back(std::move(*found));
   }
-  if (reply.entries.empty()) return !waits;
+  if (reply.entries.empty()) {
+    request.wanted = std::move(pending);
+    return request.wanted.empty();
+  }
   note(NoteMark{"group.brings_bodies"}, context);
   send({to, {}, {}, {id_, core_.term(), core_.options().incarnation, std::move(reply)}}, context);
   return true;

@@ -618,9 +618,8 @@ void Group::on_ask(NodeId from, const PeerBody& body, Context& context) {
   asks_.push_back(std::move(ask));
 }
 
-bool Group::answer_ask(const Ask& ask, Context& context) {
-  if (const auto* wanted = std::get_if<FetchRequest>(&ask.body))
-    return bring_bodies(ask.from, *wanted, context);
+bool Group::answer_ask(Ask& ask, Context& context) {
+  if (auto* wanted = std::get_if<FetchRequest>(&ask.body)) return bring_bodies(ask.from, *wanted, context);
   const io::Instant opens = context.pace.opens(ask.turn);
   if (opens > context.now.monotonic) {
     note(NoteMark{"group.history_has_to_wait"}, context);

@@ -100,6 +100,21 @@ TEST_F(Mending, ADamagedSnapshotOfTheLastEntryIsMadeAnew) {
   expect_whole();
 }
 
+// Entries that were never committed are asked for, too. Could the blocks that have others in their places push each other out of the
+// cache, and be read for ever?
+TEST(Bodies, WhatIsNotInHistoryIsLookedForOnce) {
+  NodeOptions options = pair_options();
+  options.archive.cache_bytes = 1;
+  Pair pair(options);
+  const auto group = [&] { return pair.one.node.group(kGroup); };
+  for (int i = 0; i < 400 && (i == 0 || group()->core().base().index < Index(20)); ++i) pair.append();
+  ASSERT_GE(group()->core().base().index, Index(20));
+  pair.tell(pair.one, FetchRequest{{{Term(99), Index(2)}, {Term(99), Index(10)}, {Term(99), Index(20)}}});
+  ASSERT_EQ(group()->footprint().asks, 1u);
+  EXPECT_TRUE(pair.until([&] { return group()->footprint().asks == 0; })) << pair.halted;
+  EXPECT_EQ(pair.one.marks["group.brings_bodies"], 0);
+}
+
 // Could one segment that nobody can complete keep all others damaged?
 TEST_F(Mending, WhatIsLostEverywhereHoldsUpNothingElse) {
   const auto files = pair_.files(pair_.two, FileKind::segment);

@@ -105,6 +105,14 @@ class Pair {
   void order(Replica& replica, const ClientCall& call) {
     step(replica, Request{io::CallId(--orders_), io::Rights::admin | io::Rights::read, test_parcel(call)});
   }
+  // As if the other one had sent it.
+  void tell(Replica& replica, PeerBody body) {
+    const Replica& other = &replica == &one ? two : one;
+    PeerBatch batch;
+    batch.messages.push_back(
+        {GroupId(1), other.node.group(GroupId(1))->core().term(), Incarnation(1), std::move(body)});
+    step(replica, ReceivedParcel{other.id, test_parcel(std::move(batch))});
+  }
   void save_now(Replica& replica) { step(replica, SaveNow{}); }
   void append() {
     ask(leader());

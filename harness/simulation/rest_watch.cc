@@ -52,6 +52,10 @@ std::optional<std::string> RestWatch::unrest(const node::Node& node, const sim::
   if (status.health.disk != DiskCondition::ok) return "a node is not whole; its disk: " + status.disk;
   if (!may_write_ && now - seen->second.wrote_at < kStill) return "a node keeps writing";
   if (now - seen->second.asked_at < kStill) return "a node keeps asking for history";
+  for (GroupId id(1); const node::Group* group = node.group(id); ++id) {
+    if (group->footprint().asks > 0)
+      return "a node does not get done with what another has asked; in group " + std::to_string(id.value);
+  }
   if (status.journal_bytes > std::max(node.options().journal_bytes_max, journal_bytes_kept_))
     return "a journal stays larger than it may; " + std::to_string(status.journal_bytes) + " bytes";
   for (const io::FileEntry& file : disk.files()) {

@@ -1,6 +1,6 @@
 // Whether a node has come to rest: with no fault and no request left, it has read its whole disk again and is whole, writes nothing, asks
-// for no history, and keeps neither too large a journal nor a sealed file that it does not know, nor handles that it has no use for. No
-// client sees it if one of these fails, until a disk is full or worn, or the next fault comes.
+// for no history and owes none, and keeps neither too large a journal nor a sealed file that it does not know, nor handles that it has no
+// use for. No client sees it if one of these fails, until a disk is full or worn, or the next fault comes.
 //
 // Cost: a look at each message and each request to the disk; of unrest(), all files of the node.
 #pragma once
