@@ -3,7 +3,7 @@
 //   backup.json                         which cluster, how many partitions, and what the last finished run has of each
 //   segment-00000001-0000000000000001   the first entries of partition 0
 //   segment-00000001-0000000000000c35   …
-//   forced-1767225600                   empty: a run without a majority began at this time, and may have left more than backup.json has
+//   forced-1767225600                   empty: an interrupted run has left what no majority vouched for at this time
 //
 // Segments are laid out as those of a node (node/segments/FORMAT.md), so `reel disk verify` and `reel disk dump` read them, too.
 // Their entries are numbered anew, 1, 2, 3, … in term 1: only those with transactions are here, and terms and indexes belong to
@@ -63,8 +63,7 @@ struct BackupDirectory {
   std::optional<BackupManifest> manifest;  // none: no run was finished
   std::map<GroupId, std::vector<SealedFile>> segments;
   std::vector<SealedFinding> findings;  // of seals, indexes, and what is missing between or behind files
-  std::set<std::uint32_t>
-      forced_runs;  // BackupManifest::forced_at_s, of runs that did not come to write it there
+  std::set<std::uint32_t> forced_runs;  // the forced_at_s of interrupted ones
 
   // Where the partition's copy ends.
   [[nodiscard]] segments::Position end(GroupId group) const;

@@ -35,8 +35,7 @@ class ServiceWatch {
   struct Call {
     io::Parcel body;
     io::Instant asked_at;
-    std::optional<TxnId>
-        high_water;  // of the partition that it reads, then; none: that was not here, or it is no read
+    std::optional<TxnId> high_water;  // of the partition that it reads, then; none: there was none
     bool outlives_its_caller = false;
   };
   struct Life {
