@@ -146,6 +146,19 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::uint64_t capped(std::uint64_t requests) const;
 
   // simulation_clients.cc
+  // A client that has a number of operations to make.
+  struct Asker {
+    struct Progress {
+      std::uint64_t ended = 0;
+      std::uint64_t all = 0;
+      bool is_done() const { return ended >= all; }
+    };
+    std::string_view name;
+    NodeId client;
+    std::function<Progress()> progress;
+  };
+  // The healed core has to bring `ended`, which lies in the client's memory, to `all`.
+  void await(std::string_view name, NodeId client, const std::uint32_t& ended, std::uint32_t all);
   void add_clients();
   void add_appenders();
   void add_readers();
@@ -198,7 +211,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   // A client or a replica, in one thing that it has to get done.
   struct Party {
     std::string_view name;
-    std::uint64_t number = 0;  // among those of that name
+    std::uint64_t number = 0;  // tells those of that name apart
     GroupId group{};           // that it follows; none: it asks
     auto operator<=>(const Party&) const = default;
   };
@@ -209,8 +222,6 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<NodeId> healed() const;
   void settle();
   bool is_left_to_an_operator();
-  template <class Visit>
-  void for_each_asking_client(const Visit& visit) const;
   template <class Visit>
   void for_each_following_client(const Visit& visit) const;
   bool clients_done() const;
@@ -283,6 +294,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;
   std::vector<NodeId> clients_;
+  std::vector<Asker> askers_;  // those that take part
   std::vector<NodeId> core_;
   std::vector<NodeId> partly_cut_;  // from it; while there are any, clients are judged, and replicas are not
   std::set<NodeId> without_disk_;   // whoever runs them makes them a new one before they start again

@@ -68,29 +68,6 @@ bool Simulation::operator_done() const {
   return true;
 }
 
-// visit(who, its operations that have ended, all that it has to make)
-template <class Visit>
-void Simulation::for_each_asking_client(const Visit& visit) const {
-  const auto each_of = [&](const char* name, const auto& memories, std::uint64_t operations) {
-    for (std::size_t i = 0; i < memories.size(); ++i)
-      visit(Party{name, i}, memories[i]->operations.ended, capped(operations));
-  };
-  for (std::size_t i = 0; i < append_memories_.size(); ++i)
-    visit(Party{"an appender", i}, append_memories_[i]->answered.value, append_memories_[i]->total);
-  each_of("a log client", log_memories_, shape_.log_operations);
-  each_of("a lock client", lock_memories_, shape_.lock_operations);
-  each_of("a stream client", stream_memories_, shape_.streams);
-  each_of("a teller", bank_memories_, shape_.bank_operations);
-  each_of("a list client", list_memories_, shape_.list_operations);
-  each_of("a view client", view_memories_, shape_.view_operations);
-  each_of("a query client", query_memories_, shape_.query_operations);
-  visit(Party{"the reader group's operator"}, group_admin_memory_.answered,
-        capped(shape_.group_admin_operations));
-  if (backup_memory_)
-    visit(Party{"the backup client"}, backup_memory_->steps,
-          backup_steps(shape_.backup_generations, shape_.backup_runs));
-}
-
 // visit(who, the next transaction that it will see of who.group), of the clients that have to see all of them.
 template <class Visit>
 void Simulation::for_each_following_client(const Visit& visit) const {
@@ -114,10 +91,8 @@ void Simulation::for_each_following_client(const Visit& visit) const {
 }
 
 bool Simulation::clients_done() const {
-  bool done = true;
-  for_each_asking_client(
-      [&](const Party&, std::uint64_t ended, std::uint64_t all) { done = done && ended >= all; });
-  return done && operator_done();
+  const auto is_done = [](const Asker& asker) { return asker.progress().is_done(); };
+  return std::ranges::all_of(askers_, is_done) && operator_done();
 }
 
 std::uint64_t Simulation::answered_to_operator() const {
@@ -129,7 +104,7 @@ std::uint64_t Simulation::answered_to_operator() const {
 
 std::uint64_t Simulation::requests_ended() const {
   std::uint64_t sum = answered_to_operator();
-  for_each_asking_client([&sum](const Party&, std::uint64_t ended, std::uint64_t) { sum += ended; });
+  for (const Asker& asker : askers_) sum += asker.progress().ended;
   return sum;
 }
 
@@ -314,9 +289,10 @@ std::uint64_t Simulation::work_done() const {
 // Who has something left to do, and how far each has come.
 std::map<Simulation::Party, std::uint64_t> Simulation::unfinished() const {
   std::map<Party, std::uint64_t> parties;
-  for_each_asking_client([&](const Party& party, std::uint64_t ended, std::uint64_t all) {
-    if (ended < all) parties[party] = ended;
-  });
+  for (const Asker& asker : askers_) {
+    const Asker::Progress progress = asker.progress();
+    if (!progress.is_done()) parties[{asker.name, asker.client.value}] = progress.ended;
+  }
   if (!operator_done()) parties[{"the operator"}] = answered_to_operator();
   const auto follows = [&](const Party& party, TxnId next) {
     const auto is_ahead = [&](NodeId node) { return next < next_id_at(node, party.group); };
@@ -501,11 +477,13 @@ std::string Simulation::who_waits() const {
 
 std::string Simulation::unanswered_clients() const {
   std::string text;
-  for_each_asking_client([&](const Party& party, std::uint64_t ended, std::uint64_t all) {
-    if (ended >= all) return;
-    text += "; " + std::string(party.name) + " (no. " + std::to_string(party.number + 1) + ") answered " +
-            std::to_string(ended) + " of " + std::to_string(all);
-  });
+  for (const Asker& asker : askers_) {
+    const Asker::Progress progress = asker.progress();
+    if (progress.is_done()) continue;
+    text += "; client " + std::to_string(asker.client.value) + ", " + std::string(asker.name) +
+            ", has ended " + std::to_string(progress.ended) + " of " + std::to_string(progress.all) +
+            " operations";
+  }
   if (!operator_done()) {
     text += "; the operator knows of " + std::to_string(operator_memory_->partitions) + " of " +
             std::to_string(total_) + " partitions";
