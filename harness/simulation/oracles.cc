@@ -146,8 +146,14 @@ void Oracles::on_applied(NodeId node, const node::NoteApplied& applied) {
       });
   if (!readable) complain("entry-format", "an applied entry cannot be parsed");
   if (!readable || !is_new) return;
+  last_transactions_[applied.group] = applied.identity.index;
   const std::uint64_t time = feeds_of(applied.group).time_of(TxnId(applied.next.value - 1));
   take(times_.committed(applied.group, applied.identity.term, time));
+}
+
+bool Oracles::logs_the_last_transaction(const node::Group& group) const {
+  const auto last = last_transactions_.find(group.id());
+  return last != last_transactions_.end() && group.core().at(last->second).has_value();
 }
 
 // Of which the lock and feed oracles hear from the first node alone.

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -109,6 +110,8 @@ class Oracles final : public node::StepObserver {
   // Transactions that clients were told are committed.
   std::uint64_t acknowledged_total() const { return acknowledged_; }
   Index committed(GroupId group) const { return consensus_.committed(group); }
+  // Whether a node's log still has the entry of the newest transaction that anybody has applied.
+  bool logs_the_last_transaction(const node::Group& group) const;
 
  private:
   void take(std::optional<model::Violation>&& violation) {
@@ -131,8 +134,9 @@ class Oracles final : public node::StepObserver {
   model::TimeOracle times_;
   model::ConsensusOracle consensus_;
   model::RetryOracle retries_;
-  std::vector<model::LogOracle> logs_;    // by partition
-  std::vector<model::LockOracle> locks_;  // likewise
+  std::vector<model::LogOracle> logs_;          // by partition
+  std::vector<model::LockOracle> locks_;        // likewise
+  std::map<GroupId, Index> last_transactions_;  // their entries
   std::optional<SessionId> forbidden_;
   bool has_bank_;
   bool has_lists_;

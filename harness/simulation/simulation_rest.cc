@@ -52,11 +52,17 @@ std::optional<std::string> imbalance(const node::Node& witness, const std::vecto
          std::to_string(led_by(busy)) + " partitions";
 }
 
-// What shares a segment with a transaction that is kept, stays.
-std::optional<std::string> history_before(TxnId mark, const node::Node& node, GroupId id) {
+// What shares a segment with a transaction that is kept, stays. A status says what can be read; after a start the log may hold more.
+std::optional<std::string> history_before(TxnId mark, const node::Node& node, GroupId id,
+                                          const Oracles& oracles) {
   const GroupStatus group = node.status().groups.at(id.value - 1);
   const bool has_risen = node.cluster_state().low_water(id) >= mark;
-  if (has_risen && (group.first_kept >= mark || mark < group.high_water)) return std::nullopt;
+  if (has_risen && mark < group.high_water) return std::nullopt;
+  if (has_risen && group.first_kept >= mark) {
+    if (!oracles.logs_the_last_transaction(*node.group(id))) return std::nullopt;
+    return "dropped transactions stay in a log; of group " + std::to_string(id.value) + " at node " +
+           std::to_string(node.stamp().node.value);
+  }
   return std::string(has_risen ? "dropped history stays" : "a low-water mark does not rise") + "; node " +
          std::to_string(node.stamp().node.value) + " keeps group " + std::to_string(id.value) +
          " from transaction " + std::to_string(group.first_kept.value) + ", not from " +
@@ -136,7 +142,7 @@ Simulation::Unrest Simulation::dropping_all_history() {
       if (driver(core_.front())->node().cluster_state().limits_of(id) != limits)
         mischief_->order(RetentionCall{id, limits});
       for (const NodeId node : core_) {
-        if (!unrest) unrest = history_before(mark, driver(node)->node(), id);
+        if (!unrest) unrest = history_before(mark, driver(node)->node(), id, oracles());
       }
     }
     return unrest;

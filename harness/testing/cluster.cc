@@ -9,6 +9,7 @@
 #include "harness/simulation/workloads/insistent_caller.h"
 #include "io/wire/codec.h"
 #include "node/client/reader.h"
+#include "node/describe.h"
 #include "node/log/record.h"
 #include "node/segments/format.h"
 #include "sim/fiber.h"
@@ -539,6 +540,21 @@ std::uint64_t Cluster::seen(std::string_view mark) const {
 std::uint64_t Cluster::first_kept(std::uint32_t node, std::uint32_t partition) const {
   if (world_->group_at(node, partition) == nullptr) return 0;
   return world_->cluster.driver(NodeId(node))->node().status().groups.at(partition).first_kept.value;
+}
+
+bool Cluster::logs_the_last_transaction(std::uint32_t node, std::uint32_t partition) const {
+  const node::Group* group = world_->group_at(node, partition);
+  return group != nullptr && world_->oracles.logs_the_last_transaction(*group);
+}
+
+std::string Cluster::inspect(std::uint32_t node) const {
+  const node::Driver* driver = world_->cluster.driver(NodeId(node));
+  if (driver == nullptr || !driver->stamp()) return "node " + std::to_string(node) + " is down\n";
+  return node::describe(driver->node(), world_->world.now_at(NodeId(node)).monotonic);
+}
+
+void Cluster::save(std::uint32_t node) {
+  if (node::Driver* const driver = world_->cluster.driver(NodeId(node))) driver->save_now();
 }
 
 void Cluster::crash(std::uint32_t node, bool power) {

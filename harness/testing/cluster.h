@@ -186,6 +186,12 @@ class Cluster {
   [[nodiscard]] std::uint64_t log_begins(std::uint32_t node, std::uint32_t partition = 0) const;
   // The first transaction that it keeps, in history or log. 0 if it is down.
   [[nodiscard]] std::uint64_t first_kept(std::uint32_t node, std::uint32_t partition = 0) const;
+  // Whether its log still has the newest transaction, be that dropped or not. False if it is down.
+  [[nodiscard]] bool logs_the_last_transaction(std::uint32_t node, std::uint32_t partition = 0) const;
+  // Its roles, logs, history and timers in words, as `reel replay --inspect` prints them: for the message of a test that fails.
+  [[nodiscard]] std::string inspect(std::uint32_t node) const;
+  // It packs what it has applied and saves its states, however little that is; nothing if it is down.
+  void save(std::uint32_t node);
   // Its memory is gone; with `power` also what it had written and not synced.
   void crash(std::uint32_t node, bool power = false);
   void restart(std::uint32_t node);
