@@ -81,7 +81,7 @@ add_library(reel_testing STATIC testing/cluster.cc)
 target_link_libraries(reel_testing PUBLIC reel_simulation)
 reel_test(harness_scenarios_test scenarios/clocks_test.cc scenarios/damaged_history_test.cc scenarios/elections_test.cc
                                  scenarios/failing_disks_test.cc scenarios/history_test.cc
-                                 scenarios/incomplete_history_test.cc
+                                 scenarios/incomplete_history_test.cc scenarios/retention_test.cc
                                  scenarios/reads_and_disks_test.cc scenarios/replication_test.cc
                                  scenarios/thin_links_test.cc scenarios/transactions_test.cc scenarios/gray_failures_test.cc
                                  scenarios/partial_partitions_test.cc LIBS reel_testing)

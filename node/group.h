@@ -652,6 +652,8 @@ class Group {
   TxnId told_low_water_;              // the highest LowWaterNotice of this life
   Index trims_to_;                    // the last entry that is to leave the log early; 0: none
   bool compacts_later_ = false;       // there is enough to save, and something else comes first
+  // In a row, at which the log has ended with trims_to_.
+  std::uint64_t looks_at_the_end_ = 0;
 
   std::deque<WaitingFeed> feeds_;
   std::size_t feeds_due_ = 0;               // the first so many were not looked at since something happened

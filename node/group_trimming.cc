@@ -2,7 +2,9 @@
 // segment ends too and the state is saved; both once more an entry later, or when followers that lag a little no longer need what is
 // before. Then the log begins behind the first of the two states.
 // The second is there in case that one is damaged, and the small segment in between says where history ends, when those before it go.
+// Where no entry follows, one state has to do.
 #include <algorithm>
+#include <utility>
 
 #include "io/ports/assert.h"
 #include "node/group.h"
@@ -11,10 +13,30 @@
 namespace reel::node {
 namespace {
 
+// By then the leader has had a look of its own. It appends an entry only if its own history needs one, and that may end earlier.
+constexpr std::uint64_t kLooksForAnEntry = 3;
+
 // How many states are of this entry or a later one.
 std::size_t count_from(Index entry, const std::vector<segments::Summary>& snapshots) {
   return static_cast<std::size_t>(std::ranges::count_if(
       snapshots, [entry](const segments::Summary& one) { return one.end.entry.index >= entry; }));
+}
+
+// Of the places before the mark at which a file ends, the earliest one with the most transactions before it; 0: none has any.
+// States count, too: a segment that is damaged goes as soon as it is dropped, and the log may hold the same entries.
+Index last_by_seals(const segments::Archive& archive, GroupId group, TxnId mark) {
+  segments::Position last;
+  const auto take = [&](const segments::Position& end) {
+    const bool is_earlier = end.next_id == last.next_id && end.entry.index < last.entry.index;
+    if (end.next_id <= mark && (end.next_id > last.next_id || is_earlier)) last = end;
+  };
+  for (std::size_t i = 0; i < kSegmentsAtOnce; ++i) {
+    const segments::Summary* segment = archive.segment(group, i);
+    if (segment == nullptr || segment->end.next_id > mark) break;
+    take(segment->has_transactions() ? segment->end : segment->begin);
+  }
+  for (const segments::Summary& state : archive.files(group, segments::FileKind::snapshot)) take(state.end);
+  return last.entry.index;
 }
 
 }  // namespace
@@ -38,10 +60,11 @@ void Group::tell_low_water(NodeId peer, Context& context) {
 }
 
 void Group::trim(TxnId mark, Context& context) {
-  trims_to_ = Index();
+  const Index before = std::exchange(trims_to_, Index());
   if (!replayed_ || is_loading() || catch_up_ || mark == TxnId() || mark > state_.next_id()) return;
   trims_to_ = last_before(mark, context);
   if (trims_to_ == Index()) return;
+  looks_at_the_end_ = trims_to_ == before && trims_to_ == core_.last_index() ? looks_at_the_end_ + 1 : 0;
   choose_front(false, context);
   if (core_.last_index() > trims_to_ || !has_room_for_entry(context) || context.lacks_space) return;
   if (std::exchange(inherits_, false)) take_over(context);
@@ -57,19 +80,13 @@ Index Group::last_before(TxnId mark, const Context& context) const {
     if (!is_cut) return holds_last;
     if (state_.entry_of(state_.first_id()) < holds_last) return Index(holds_last.value - 1);
   }
-  const auto end = context.archive.end(id_);
-  if (end && end->next_id <= mark) {
-    const segments::Summary newest = context.archive.files(id_, segments::FileKind::segment).back();
-    if (newest.has_transactions()) return newest.end.entry.index;
-  }
   // After a start the state places nothing before its snapshot, and the log may begin behind an older one.
-  Index last;
-  for (std::size_t i = 0; i < kSegmentsAtOnce; ++i) {
-    const segments::Summary* segment = context.archive.segment(id_, i);
-    if (segment == nullptr || segment->end.next_id > mark) break;
-    if (segment->has_transactions()) last = segment->end.entry.index;
-  }
-  return last > core_.base().index ? last : Index();
+  const Index sealed = last_by_seals(context.archive, id_, mark);
+  const Index in_log = sealed > core_.base().index ? sealed : Index();
+  const auto end = context.archive.end(id_);
+  if (!end || end->next_id > mark) return in_log;
+  const segments::Summary newest = context.archive.files(id_, segments::FileKind::segment).back();
+  return newest.has_transactions() ? std::max(in_log, newest.end.entry.index) : in_log;
 }
 
 // What is in it is so old that no follower lacks it but one that was away. Or the log's time is ahead, perhaps by years, and tells nothing.
@@ -100,10 +117,10 @@ std::size_t Group::states_kept(const std::vector<segments::Summary>& snapshots,
   const std::size_t behind = count_from(trims_to_, snapshots);
   if (behind > 1) return std::min(kept, behind);
   // Nothing follows that could be saved, too.
-  const bool is_last = behind == 1 && snapshots.back().end.entry.index > trims_to_ &&
-                       snapshots.back().end.entry.index == state_.applied() &&
+  const bool is_last = behind == 1 && snapshots.back().end.entry.index == state_.applied() &&
                        is_settled(snapshots.back(), context);
-  return is_last ? 1 : kept;
+  const bool awaits_an_entry = state_.applied() == trims_to_ && looks_at_the_end_ < kLooksForAnEntry;
+  return is_last && !awaits_an_entry ? 1 : kept;
 }
 
 }  // namespace reel::node

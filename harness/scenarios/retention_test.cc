@@ -1,0 +1,61 @@
+// What is dropped has to go, also where no entry ever follows. fuzz/retention_property_test.cc looks for more of these.
+#include <gtest/gtest.h>
+
+#include "harness/scenarios/script.h"
+
+namespace reel::testing {
+namespace {
+
+constexpr std::uint32_t kQuietPartition = 1;
+
+// The log has one transaction, and a new leader's entry behind it. A follower saves there and starts from that; it is returned.
+std::uint32_t start_from_a_late_state(Cluster& cluster, Client& client) {
+  client.sleep(io::seconds(5));  // leaders are spread
+  EXPECT_TRUE(client.append({.data = noise(1)}, kQuietPartition).has_value());
+  const std::uint32_t node = cluster.leader(kQuietPartition);
+  const std::uint32_t next = others_than(node)[others_than(node)[0] == cluster.leader() ? 1 : 0];
+  EXPECT_TRUE(client.transfer(next, kQuietPartition));
+  client.sleep(io::seconds(1));
+  cluster.save(node);
+  client.sleep(io::seconds(1));
+  cluster.crash(node);
+  cluster.restart(node);
+  client.sleep(io::seconds(1));
+  return node;
+}
+
+void expect_nothing_kept(Cluster& cluster, Client& client, std::uint32_t node) {
+  client.sleep(io::seconds(15));
+  EXPECT_EQ(cluster.first_kept(node, kQuietPartition), 1u) << cluster.inspect(node);
+  EXPECT_FALSE(cluster.logs_the_last_transaction(node, kQuietPartition)) << cluster.inspect(node);
+}
+
+// The follower waited for an entry behind its only segment. The leader's ended earlier, so it appended none.
+TEST(Scenarios, AFollowerDropsHistoryThoughNoEntryFollowsItsState) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .partitions = 2});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t node = start_from_a_late_state(cluster, client);
+      ASSERT_TRUE(client.drop_before(1, kQuietPartition));
+      expect_nothing_kept(cluster, client, node);
+    });
+  });
+}
+
+// Only that segment had told where the dropped transactions lie in the log.
+TEST(Scenarios, TheLogLetsGoOfWhatADamagedSegmentHeld) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .partitions = 2, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t node = start_from_a_late_state(cluster, client);
+      ASSERT_TRUE(client.drop_before(1, kQuietPartition));
+      wait_for(client, [&] { return cluster.seen("group.segment_sealed") > 2; });  // the mark has risen
+      ASSERT_GT(cluster.rot(node, noise(1)), 0u);
+      expect_nothing_kept(cluster, client, node);
+      EXPECT_GT(cluster.seen("group.dropped_damage_goes"), 0u);
+    });
+  });
+}
+
+}  // namespace
+}  // namespace reel::testing
