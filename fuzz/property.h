@@ -22,7 +22,7 @@ void check_property(Effort effort, Property property) {
   params.maxSuccess = effort.cases;
   params.maxSize = effort.size_max;
   rc::detail::TestMetadata metadata;
-  metadata.id = testing::UnitTest::GetInstance()->current_test_info()->name();
+  metadata.id = ::testing::UnitTest::GetInstance()->current_test_info()->name();
   const rc::detail::TestResult result = rc::detail::checkTestable(property, metadata, params);
   if (result.is<rc::detail::SuccessResult>()) return;
   std::ostringstream text;
