@@ -42,19 +42,23 @@ TEST(Scenarios, AFollowerDropsHistoryThoughNoEntryFollowsItsState) {
   });
 }
 
-// Only that segment had told where the dropped transactions lie in the log.
+// Only that segment had told where the dropped transactions lie in the log. The mark has to rise when the log's copy is repaired, and
+// the segment is not mended yet.
 TEST(Scenarios, TheLogLetsGoOfWhatADamagedSegmentHeld) {
-  for_seeds([](std::uint64_t seed) {
-    Cluster cluster({.seed = seed, .partitions = 2, .segment_bytes = 8192});
+  std::uint64_t removed = 0;
+  for (int lead_ms = 0; lead_ms < 200 && !HasFailure(); lead_ms += 20) {
+    SCOPED_TRACE("rot " + std::to_string(lead_ms) + " ms before the order");
+    Cluster cluster({.partitions = 2, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
       const std::uint32_t node = start_from_a_late_state(cluster, client);
-      ASSERT_TRUE(client.drop_before(1, kQuietPartition));
-      wait_for(client, [&] { return cluster.seen("group.segment_sealed") > 2; });  // the mark has risen
       ASSERT_GT(cluster.rot(node, noise(1)), 0u);
+      client.sleep(io::milliseconds(lead_ms));
+      ASSERT_TRUE(client.drop_before(1, kQuietPartition));
       expect_nothing_kept(cluster, client, node);
-      EXPECT_GT(cluster.seen("group.dropped_damage_goes"), 0u);
     });
-  });
+    removed += cluster.seen("group.dropped_damage_goes");
+  }
+  EXPECT_GT(removed, 0u);
 }
 
 }  // namespace

@@ -136,7 +136,7 @@ class Oracles final : public node::StepObserver {
   model::RetryOracle retries_;
   std::vector<model::LogOracle> logs_;          // by partition
   std::vector<model::LockOracle> locks_;        // likewise
-  std::map<GroupId, Index> last_transactions_;  // their entries
+  std::map<GroupId, Index> last_transactions_;  // likewise: the entry of each
   std::optional<SessionId> forbidden_;
   bool has_bank_;
   bool has_lists_;
