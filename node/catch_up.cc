@@ -33,7 +33,7 @@ void CatchUp::resume(const segments::Seal& draft, DiskQueue& out) {
 }
 
 void CatchUp::want(Index offered) {
-  if (step_ == Step::snapshot && !snapshot_file_) wanted_ = offered;
+  if (!has_begun()) wanted_ = offered;
 }
 
 std::optional<ArchiveRequest> CatchUp::question() const {
@@ -130,13 +130,17 @@ bool CatchUp::begin_snapshot(const ArchiveReply& reply, DiskQueue& out) {
   snapshot_.blocks = head.blocks;
   snapshot_.raw_bytes = head.raw_bytes;
   make_snapshot_file();
-  snapshot_file_->start_draft(out);
+  if (replaces_) {
+    snapshot_file_->start(out);
+  } else {
+    snapshot_file_->start_draft(out);
+  }
   return true;
 }
 
 void CatchUp::make_snapshot_file() {
   const segments::SnapshotFacts facts{group_, snapshot_.end, snapshot_.configuration, snapshot_.digest};
-  snapshot_file_.emplace(stamp_, facts, segments::bound_of(snapshot_), options_.writer);
+  snapshot_file_.emplace(stamp_, facts, segments::bound_of(snapshot_), options_.writer, replaces_);
 }
 
 // ---- history

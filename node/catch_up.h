@@ -50,6 +50,10 @@ class CatchUp {
     if (step_ == Step::history && !segment_) step_ = Step::whole;
   }
   bool brings_history() const { return with_history_ && step_ == Step::history; }
+  // Whether a file here has the name of the snapshot that is about to come: then that is made as its successor, for Archive::replace(),
+  // and no later life goes on with it. Requires !has_begun().
+  void set_replaces(bool replaces) { replaces_ = replaces; }
+  bool replaces() const { return replaces_; }
   // Who brought something last; nobody, before that.
   NodeId source() const { return source_; }
   // What to ask next; nothing while the disk is behind, and at the end.
@@ -76,12 +80,14 @@ class CatchUp {
   [[nodiscard]] std::vector<segments::Seal> take_sealed() { return std::exchange(sealed_, {}); }
   // What has failed since the last call, and could not be removed.
   [[nodiscard]] std::optional<segments::FileName> take_leftover() { return std::exchange(leftover_, {}); }
+  // Else nothing is on its way to the disk, and it can be dropped.
+  bool has_begun() const { return step_ != Step::snapshot || snapshot_file_.has_value(); }
   // The snapshot is durable here, whatever becomes of the history.
   bool has_snapshot() const { return has_snapshot_; }
   bool whole() const { return step_ == Step::whole; }
   // Others had no history up to the snapshot any more.
   bool history_is_gone() const { return history_is_gone_; }
-  // Requires whole(), or brings_history().
+  // Requires has_snapshot().
   const segments::Summary& snapshot() const { return snapshot_; }
   // It came to nothing: begin again, when the disk allows.
   bool failed() const { return step_ == Step::failed; }
@@ -125,6 +131,7 @@ class CatchUp {
   segments::Position history_;  // where what is durable ends
   bool with_history_ = true;
   bool has_snapshot_ = false;
+  bool replaces_ = false;
   bool history_is_gone_ = false;
   Step step_ = Step::snapshot;
   segments::Summary snapshot_;  // once its first block is there

@@ -28,6 +28,9 @@
 
 namespace reel::node {
 
+// Of payloads in one segment.
+inline constexpr std::uint64_t kCompactionBytesMax = std::uint64_t{1} << 30;
+
 struct CompactorOptions {
   REEL_KNOBS(CompactorOptions, "compactor");
   // Of payloads that a segment is begun with. Below what a tail cache holds, or all of them are read back first.

@@ -726,6 +726,31 @@ TEST(Mender, ReplacesABrokenFileOnlyAsAWhole) {
   }
 }
 
+// Could a file that cannot be read today give way to its own beginning, because it is larger than this node makes them?
+TEST(Mender, MakesRoomForAllOfAFileThatMayBeWhole) {
+  Damaged nodes(3);
+  CompactorOptions options = small_options();
+  options.segment_bytes = 1;
+  for (const bool may_be_whole : {false, true}) {
+    std::optional<Mending> what{
+        {.first = Index(1), .last = nodes.written.entry.index, .may_be_whole = may_be_whole}};
+    std::optional<segments::Position> end;
+    for (Shelf shelf; what;) {
+      Mender mender(segments::kTestStamp, kGroup, options, *what);
+      shelf.writer = [&](const auto& result, auto& out) { return mender.on_disk(result, out); };
+      for (; !mender.written() && !mender.failed(); shelf.settle()) {
+        mender.step(shelf.archive, shelf.queue);
+        if (const auto question = mender.question())
+          mender.take(answer(nodes.leader.shelf, *question, 2), shelf.queue);
+      }
+      if (mender.written()) end = mender.written()->summary.end;
+      what = mender.rest();
+    }
+    ASSERT_TRUE(end.has_value());
+    EXPECT_EQ(*end == nodes.written, may_be_whole);
+  }
+}
+
 // A node has lost its states, and packs its log anew. Could the mender make the very segment that the compactor is at?
 TEST(Mender, LeavesWhatIsYetToBePackedAlone) {
   Damaged nodes(3);

@@ -180,6 +180,8 @@ class Group {
   void pack_before(TxnId mark) {
     packs_early_ = packs_early_ || (!is_loading() && compactor_->written().next_id < mark);
   }
+  // Where the next segment begins, whatever has become of those before; nowhere while there is no state.
+  segments::Position packed() const { return compactor_ ? compactor_->written() : segments::Position{}; }
   // Nobody waits for the answers any more. In order. False if none was waited for here.
   bool on_cancelled(std::span<const io::CallId> calls);
   // A result that belongs to DiskOwner::reader and to one of this group's reads; false if it is not ours.
@@ -495,8 +497,13 @@ class Group {
   bool rescue_from_log(Context& context);
   void begin_catch_up(Index wanted, NodeId from, Context& context);
   bool lacks_snapshot() const;
+  bool waits_for_its_segments(const Context& context) const;
+  bool may_reopen(const Context& context);
+  void turn_to_own_files(Context& context);
+  bool holds(EntryId entry) const;
   std::vector<segments::Summary> usable_snapshots(const Context& context) const;
-  void remove_snapshots(Context& context);
+  bool make_way_for_snapshot(Index last, Context& context);
+  void remove_brought_snapshots(Context& context);
   void take_archive(NodeId from, const ArchiveReply& reply, Context& context);
   void install(Context& context);
   void restore_log(const segments::Summary& snapshot, Context& context);
@@ -509,6 +516,7 @@ class Group {
   bool mend_from_log(Context& context);
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;
+  bool is_empty_and_gone(const segments::Damage& damage, const Context& context) const;
   const char* why_needless(const segments::Damage& damage, const Context& context) const;
   void remove_needless_damage(Context& context);
   void give_up_damaged_snapshots(Context& context);
@@ -626,6 +634,7 @@ class Group {
 
   std::unique_ptr<Compactor> compactor_;  // none while there is no state
   std::optional<StateReader> reader_;
+  segments::Position restored_;          // where the snapshot ends that the state comes from
   std::uint64_t uncompacted_bytes_ = 0;  // of payloads that were applied since it began
   std::uint64_t compacted_bytes_ = 0;    // that it is at
   io::Instant compact_at_ = io::kNever;  // the next slice of background work
@@ -640,6 +649,7 @@ class Group {
   std::optional<std::uint64_t> installing_;   // the manifest's number
   std::deque<Ask> asks_;                      // of others, that wait for this disk, or for their turn
   io::Instant asks_at_ = io::kNever;          // which comes then
+  io::Instant reopen_at_{INT64_MIN};  // files that could not be opened; never: the pause has yet to begin
   std::optional<Mender> mender_;
   io::Instant mend_at_ = io::kNever;  // the next slice of it, or the next look for damage
   io::Instant mend_ask_at_;           // other nodes

@@ -13,10 +13,26 @@ constexpr std::uint64_t kSliceBytes = 32u << 10;
 constexpr std::uint32_t kCatchUpsWithHistory = 8;
 // Times of an election between later tries of a node that waits with its log: each of them fetches a whole state.
 constexpr std::int64_t kCatchUpPause = 4;
-// Of payloads in one segment.
-constexpr std::uint64_t kCompactionBytesMax = std::uint64_t{1} << 30;
+// Times of an election between two tries of files that could not be opened.
+constexpr std::int64_t kReopenPause = 4;
 // Of other nodes, that wait for this one's disk; beyond: they ask again.
 constexpr std::size_t kAsksMax = 16;
+
+// Those that no state can be read from. Not for a seal, which has a twin.
+std::vector<segments::FileName> useless_snapshots(const segments::Archive& archive, GroupId group) {
+  std::vector<segments::FileName> useless;
+  for (const segments::Damage& damage : archive.damages(group)) {
+    if (damage.file.kind == segments::FileKind::snapshot && damage.first != Index())
+      useless.push_back(damage.file);
+  }
+  return useless;
+}
+
+// Of a writer that has failed. `replaces`: it made its snapshot as a successor.
+void keep_leftover(segments::Archive& archive, const segments::FileName& name, bool replaces) {
+  if (replaces && name.kind == segments::FileKind::snapshot) return archive.add_stray(name);
+  archive.add_leftover(name);
+}
 
 }  // namespace
 
@@ -74,6 +90,7 @@ void Group::take_state(PartitionState live, PartitionState trailing, const segme
     state_ = std::move(live.log);
     machine_ = std::move(live.machine);
     if (coordinator_) coordinator_->install(std::move(*live.cluster));
+    restored_ = snapshot.end;
   }
   auto configuration = decode_configuration_at(snapshot.configuration);
   REEL_ASSERT(
@@ -181,7 +198,7 @@ bool Group::begin_compaction(Context& context) {
     return false;
   const segments::FileName snapshot{id_, segments::FileKind::snapshot, last};
   const bool replaces = is_in_the_way(snapshot, context);
-  if ((!replaces && !context.archive.free(snapshot)) ||
+  if ((replaces ? context.archive.replacing(id_) : !context.archive.free(snapshot)) ||
       !context.archive.free({id_, segments::FileKind::segment, compactor_->written().entry.index + 1})) {
     return false;  // saved already, or on its way out
   }
@@ -234,12 +251,14 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
       }
     }
     const bool saved = summary.kind == segments::FileKind::snapshot;
-    if (saved && !catch_up_ && compactor_->replaces()) {
+    if (saved && (catch_up_ ? catch_up_->replaces() : compactor_->replaces())) {
       context.archive.replace(seal, context.out.disk);
     } else {
       context.archive.add(seal);
     }
     note(NoteMark{saved ? "group.snapshot_saved" : "group.segment_sealed"}, context);
+    const bool leaves_a_hole = !saved && end && end->entry.index < summary.begin.entry.index;
+    if (leaves_a_hole && mend_at_ == io::kNever) mend_at_ = context.now.monotonic;
     if (saved && !catch_up_) choose_front(context.pinned == id_, context);
   }
 }
@@ -295,8 +314,10 @@ void Group::forget_to(Index last, Context& context) {
 bool Group::on_archive(const io::DiskResult& result, Context& context) {
   if (compactor_ && compactor_->on_disk(result, context.out.disk)) {
     keep_sealed(compactor_->take_sealed(), context);
-    if (const auto name = compactor_->take_leftover()) context.archive.add_leftover(*name);
-    if (mend_at_ == io::kNever && context.archive.is_damaged(id_)) mend_at_ = context.now.monotonic;
+    const auto leftover = compactor_->take_leftover();
+    if (leftover) keep_leftover(context.archive, *leftover, compactor_->replaces());
+    if (mend_at_ == io::kNever && (leftover || context.archive.is_damaged(id_)))
+      mend_at_ = context.now.monotonic;
     if (compactor_->take_failure()) {
       note(NoteMark{"group.compaction_failed"}, context);
       uncompacted_bytes_ += compacted_bytes_;  // all of it again, after a while
@@ -314,7 +335,8 @@ bool Group::on_archive(const io::DiskResult& result, Context& context) {
   if (!catch_up_ || !catch_up_->on_disk(result, context.out.disk)) return false;
   if (!resumed && catch_up_->resumed()) note(NoteMark{"group.snapshot_resumed"}, context);
   keep_sealed(catch_up_->take_sealed(), context);
-  if (const auto name = catch_up_->take_leftover()) context.archive.add_leftover(*name);
+  if (const auto name = catch_up_->take_leftover())
+    keep_leftover(context.archive, *name, catch_up_->replaces());
   return true;
 }
 
@@ -375,8 +397,12 @@ void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
     // What was missing before the log already is left to the mender: the log is to be reached.
     if (snapshot.end.entry == core_.base()) history = std::max(history, snapshot.end);
   }
+  // Likewise what lies in segments that may be opened again.
+  if (compactor_ && history.entry.index < core_.base().index &&
+      context.archive.has_unopened(id_, segments::FileKind::segment))
+    history = compactor_->written();
   catch_up_.emplace(context.stamp, id_, options_.compactor, wanted, history, here);
-  if (!here) {
+  if (!here && !waits_for_its_segments(context)) {
     if (const auto draft = context.archive.take_draft(id_, wanted))
       catch_up_->resume(*draft, context.out.disk);
     context.archive.remove_drafts(id_, wanted, context.out.disk);
@@ -386,10 +412,48 @@ void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
   ask_at_ = context.now.monotonic;
 }
 
-// None of the snapshots here can be read, and no other has come yet. They stay until somebody brings one: the cause may pass (an
+// None of the snapshots here can be read, and no other has come yet. They stay until somebody has brought one: the cause may pass (an
 // error of the device, a wrong owner), and may be the same on all nodes.
 bool Group::lacks_snapshot() const {
   return !compactor_ && !reader_ && !(catch_up_ && catch_up_->has_snapshot());
+}
+
+// Nothing else here tells where the log begins among the transactions, and without that none of it can be packed: a later state would
+// take the place of what may be the last copy.
+bool Group::waits_for_its_segments(const Context& context) const {
+  return lacks_snapshot() && context.archive.has_unopened(id_, segments::FileKind::segment) &&
+         context.archive.end(id_).value_or(segments::Position{}).entry.index < core_.base().index;
+}
+
+// Once in a while. The pause begins when the last try has ended: of many files that takes long, and nothing is mended meanwhile.
+bool Group::may_reopen(const Context& context) {
+  if (context.archive.replacing(id_)) return false;
+  if (reopen_at_ == io::kNever) reopen_at_ = context.now.monotonic + options_.election_timeout * kReopenPause;
+  if (context.now.monotonic < reopen_at_) return false;
+  reopen_at_ = io::kNever;
+  return true;
+}
+
+// While no other snapshot is on its way. One of those here that is of this log is installed as if it had been brought; else what could
+// not be opened is tried again, and a new catch-up goes by what comes of that.
+void Group::turn_to_own_files(Context& context) {
+  if ((catch_up_ && catch_up_->has_begun()) || !may_reopen(context)) return;
+  const std::vector<segments::FileName> useless = useless_snapshots(context.archive, id_);
+  for (const segments::Summary& own : context.archive.files(id_, segments::FileKind::snapshot)) {
+    const EntryId last = own.end.entry;
+    if (!holds(last) || last.index > core_.durable_index() || std::ranges::count(useless, own.name()) > 0)
+      continue;
+    note(NoteMark{"group.returns_to_its_own_snapshot"}, context);
+    catch_up_.emplace(context.stamp, id_, options_.compactor, last.index, own.end, own);
+    return install(context);
+  }
+  if (context.archive.reopen(id_, Index(UINT64_MAX), context.out.disk)) catch_up_.reset();
+}
+
+// In its log, or right before it.
+bool Group::holds(EntryId entry) const {
+  return entry.index >= core_.base().index && entry.index <= core_.last_index() &&
+         core_.term_at(entry.index) == entry.term;
 }
 
 std::vector<segments::Summary> Group::usable_snapshots(const Context& context) const {
@@ -397,12 +461,27 @@ std::vector<segments::Summary> Group::usable_snapshots(const Context& context) c
   return context.archive.files(id_, segments::FileKind::snapshot);
 }
 
-void Group::remove_snapshots(Context& context) {
-  for (const segments::Summary& snapshot : context.archive.files(id_, segments::FileKind::snapshot)) {
-    context.archive.remove(snapshot.name(), context.out.disk);
+// For one that begins to come. Its sender may be gone before it is whole, so those here stay that could still serve. False: not now.
+bool Group::make_way_for_snapshot(Index last, Context& context) {
+  segments::Archive& archive = context.archive;
+  for (const segments::Summary& snapshot : archive.files(id_, segments::FileKind::snapshot)) {
+    if (snapshot.end.entry.index < core_.base().index) archive.remove(snapshot.name(), context.out.disk);
   }
-  for (const segments::FileName& name : damaged_snapshots(context))
-    context.archive.remove(name, context.out.disk);
+  for (const segments::FileName& name : useless_snapshots(archive, id_)) {
+    if (name.index < core_.base().index || !archive.is_unopened(name)) archive.remove(name, context.out.disk);
+  }
+  catch_up_->set_replaces(!archive.free({id_, segments::FileKind::snapshot, last}));
+  return !archive.replacing(id_);
+}
+
+// After a catch-up that has failed.
+void Group::remove_brought_snapshots(Context& context) {
+  for (const segments::Summary& snapshot : usable_snapshots(context)) {
+    const bool was_here =
+        !compactor_ && (catch_up_->replaces() || snapshot.name() != catch_up_->snapshot().name());
+    if (snapshot.end.entry.index > state_.applied() && !was_here)
+      context.archive.remove(snapshot.name(), context.out.disk);
+  }
 }
 
 // Of the history that is yet to be brought, the log here has the first entry, or one that was never committed in its place.
@@ -469,10 +548,7 @@ bool Group::has_name_for(const ArchiveReply& reply, Context& context) {
 void Group::catch_up(Context& context) {
   REEL_ASSERT(catch_up_);
   if (catch_up_->failed()) {
-    for (const segments::Summary& snapshot : usable_snapshots(context)) {
-      if (snapshot.end.entry.index > state_.applied())
-        context.archive.remove(snapshot.name(), context.out.disk);
-    }
+    remove_brought_snapshots(context);
     end_catch_up(context);
     if (++setbacks_.failures > kCatchUpsWithHistory)
       catch_up_again_at_ = context.now.monotonic + options_.election_timeout * kCatchUpPause;
@@ -516,7 +592,11 @@ void Group::catch_up(Context& context) {
   }
   ask_at_ = context.now.monotonic + options_.election_timeout;
   if (catch_up_from_ == NodeId()) return;
-  send({catch_up_from_, {}, {}, {id_, core_.term(), core_.options().incarnation, *question}}, context);
+  if (waits_for_its_segments(context)) {
+    note(NoteMark{"group.waits_for_its_segments"}, context);
+  } else {
+    send({catch_up_from_, {}, {}, {id_, core_.term(), core_.options().incarnation, *question}}, context);
+  }
   // Without a state nothing can be proposed: whoever has one had better lead.
   const bool leads = core_.role() == Role::leader && core_.transfer_target() == NodeId();
   if (is_loading() && leads && core_.configuration().is_voter(catch_up_from_))
@@ -530,8 +610,9 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
     mend_ask_at_ = mend_at_ = context.now.monotonic;
     return;
   }
-  if (!catch_up_) return;
-  if (reply.snapshot && !reply.blocks.empty() && lacks_snapshot()) remove_snapshots(context);
+  if (!catch_up_ || waits_for_its_segments(context)) return;  // an earlier life may have asked
+  const bool begins = reply.snapshot && !reply.blocks.empty() && !catch_up_->has_begun();
+  if (begins && lacks_snapshot() && !make_way_for_snapshot(reply.index, context)) return;
   const auto kind = reply.snapshot ? segments::FileKind::snapshot : segments::FileKind::segment;
   if (context.archive.removes_from({id_, kind, reply.index}))
     return note(NoteMark{"group.waits_for_a_name"}, context);  // it asks again
@@ -549,6 +630,7 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
 // All of it is durable: first the manifest says where the log begins, then the journal, then the core goes on from there, and
 // the state is read from what was brought. A serving state that has come further stays.
 void Group::install(Context& context) {
+  if (catch_up_->replaces() && context.archive.replacing(id_)) return;
   const segments::Summary snapshot = catch_up_->snapshot();
   const EntryId last = snapshot.end.entry;
   const bool applied = last.index <= state_.applied();
@@ -574,8 +656,7 @@ void Group::install(Context& context) {
 
 void Group::restore_log(const segments::Summary& snapshot, Context& context) {
   const EntryId last = snapshot.end.entry;
-  const bool held = last.index >= core_.base().index && last.index <= core_.last_index() &&
-                    core_.term_at(last.index) == last.term;
+  const bool held = holds(last);
   note(NoteMark{held ? "group.snapshot_is_of_the_log" : "group.snapshot_replaces_the_log"}, context);
   if (held) {
     context.journal.forget(id_, last.index + 1);

@@ -88,18 +88,26 @@ bool Group::mend_from_log(Context& context) {
 // Whoever brings a whole new history does not need the old one mended.
 void Group::look_for_damage(Context& context) {
   mend_at_ = context.now.monotonic + options_.election_timeout;
+  if (lacks_snapshot()) return turn_to_own_files(context);
   if (is_loading() || catch_up_ || context.archive.replacing(id_)) return;
+  const segments::Position& written = compactor_->written();
+  if (may_reopen(context) && context.archive.reopen(id_, written.entry.index, context.out.disk))
+    return note(NoteMark{"group.reopens_files"}, context);
   mend_at_ = io::kNever;
   remove_needless_damage(context);
   give_up_damaged_snapshots(context);
-  const segments::Position& written = compactor_->written();
   const TxnId mark = context.cluster == nullptr ? TxnId(UINT64_MAX) : low_water(context.cluster);
   const std::uint64_t draw =
       io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
   const auto what = next_mending(context.archive, id_, written, mark, mend_behind_, draw);
   if (!what) {
     const bool has_passed_some = std::exchange(mend_behind_, {}) != MendingPlace();
-    if (has_passed_some || context.archive.remove_strays(id_, context.out.disk))
+    // Of what precedes the first transaction nobody may have anything left (is_empty_and_gone): for an end of that, one round will do.
+    const bool is_worth_another = written.next_id > TxnId() || !context.archive.damages(id_).empty();
+    const bool makes_a_successor =
+        !compactor_->idle() && compactor_->replaces();  // which may have a stray's name
+    if ((has_passed_some && is_worth_another) || makes_a_successor ||
+        context.archive.remove_strays(id_, context.out.disk))
       mend_at_ = context.now.monotonic + options_.election_timeout * kMendAgain;
     return;
   }
@@ -109,9 +117,18 @@ void Group::look_for_damage(Context& context) {
   mend_at_ = mend_ask_at_ = context.now.monotonic;
 }
 
-// A mark that says why this damaged file goes instead of being mended; nullptr: it stays.
+// What precedes the first transaction nobody needs, so whoever came by a snapshot has not fetched it: it was asked for in vain.
+bool Group::is_empty_and_gone(const segments::Damage& damage, const Context& context) const {
+  if (damage.file.index > mend_behind_.entry || damage.last == Index()) return false;
+  const auto next = context.archive.next_file(damage.file);
+  return next && next->group == id_ && next->kind == segments::FileKind::segment &&
+         next->begin.next_id == TxnId();
+}
+
+// A mark that says why this damaged file goes instead of being mended, or the segments before this hole; nullptr: they stay.
 const char* Group::why_needless(const segments::Damage& damage, const Context& context) const {
-  if (damage.problem == segments::Problem::missing) return nullptr;
+  if (damage.problem == segments::Problem::missing)
+    return is_empty_and_gone(damage, context) ? "group.empty_front_goes" : nullptr;
   const segments::Position& written = compactor_->written();
   // Nothing here rests on files of what this node has yet to apply or to pack, and their names are needed for that.
   const bool ahead = damage.file.kind == segments::FileKind::segment
@@ -122,11 +139,12 @@ const char* Group::why_needless(const segments::Damage& damage, const Context& c
   // Nobody can mend what the cluster has dropped, and retention waits for a segment that may never follow.
   const TxnId mark = low_water(context.cluster);
   if (mark > TxnId() && written.next_id <= mark) return "group.dropped_damage_goes";
-  // What precedes the first transaction nobody needs, so whoever came by a snapshot has not fetched it: it was asked for in vain.
-  if (damage.file.index <= mend_behind_.entry) {
-    const auto empty = unneeded_segments(context.archive, id_, core_.base().index, TxnId());
-    if (std::ranges::find(empty, damage.file) != empty.end()) return "group.empty_damage_goes";
-  }
+  if (is_empty_and_gone(damage, context)) return "group.empty_damage_goes";
+  // Its rest was made anew, and without a mark there is no retention that would remove it.
+  const segments::Summary* oldest = context.archive.segment(id_, 0);
+  const segments::Summary* next = context.archive.segment(id_, 1);
+  if (next != nullptr && oldest->name() == damage.file && is_superseded(*oldest, *next, TxnId()))
+    return "group.covered_damage_goes";
   // A catch-up cuts history where others do, and may have brought all that a broken file held under another name.
   const Index last = damage.last_or(written.entry.index);
   const bool brought =
@@ -139,7 +157,13 @@ void Group::remove_needless_damage(Context& context) {
     const char* const why = why_needless(damage, context);
     if (why == nullptr) continue;
     note(NoteMark{why}, context);
-    context.archive.remove(damage.file, context.out.disk);
+    if (damage.problem == segments::Problem::missing) {
+      for (const segments::Summary& front : context.archive.files(id_, segments::FileKind::segment)) {
+        if (front.end.entry.index < damage.first) context.archive.remove(front.name(), context.out.disk);
+      }
+    } else {
+      context.archive.remove(damage.file, context.out.disk);
+    }
     mend_at_ = context.now.monotonic + options_.election_timeout;  // if the disk refuses: not again at once
   }
 }

@@ -23,8 +23,10 @@ std::size_t count_from(Index entry, const std::vector<segments::Summary>& snapsh
 }
 
 // Of the places before the mark at which a file ends, the earliest one with the most transactions before it; 0: none has any.
-// States count, too: a segment that is damaged goes as soon as it is dropped, and the log may hold the same entries.
-Index last_by_seals(const segments::Archive& archive, GroupId group, TxnId mark) {
+// States count, too: a segment that is damaged goes as soon as it is dropped, and the log may hold the same entries. So does
+// the one that was `restored`, whose file may have gone as well.
+Index last_by_seals(const segments::Archive& archive, GroupId group, TxnId mark,
+                    const segments::Position& restored) {
   segments::Position last;
   const auto take = [&](const segments::Position& end) {
     const bool is_earlier = end.next_id == last.next_id && end.entry.index < last.entry.index;
@@ -36,6 +38,7 @@ Index last_by_seals(const segments::Archive& archive, GroupId group, TxnId mark)
     take(segment->has_transactions() ? segment->end : segment->begin);
   }
   for (const segments::Summary& state : archive.files(group, segments::FileKind::snapshot)) take(state.end);
+  take(restored);
   return last.entry.index;
 }
 
@@ -81,7 +84,7 @@ Index Group::last_before(TxnId mark, const Context& context) const {
     if (state_.entry_of(state_.first_id()) < holds_last) return Index(holds_last.value - 1);
   }
   // After a start the state places nothing before its snapshot, and the log may begin behind an older one.
-  const Index sealed = last_by_seals(context.archive, id_, mark);
+  const Index sealed = last_by_seals(context.archive, id_, mark, restored_);
   const Index in_log = sealed > core_.base().index ? sealed : Index();
   const auto end = context.archive.end(id_);
   if (!end || end->next_id > mark) return in_log;
@@ -100,7 +103,10 @@ std::optional<Index> Group::next_trim(const Context& context) const {
   if (trims_to_ == Index() || front_) return std::nullopt;
   const auto end = context.archive.end(id_);
   if (core_.base().index >= trims_to_ && end && end->entry.index > trims_to_) return std::nullopt;
-  const auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
+  auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
+  // One that came from elsewhere frees the log only when the trailing state has come as far (choose_front).
+  std::erase_if(snapshots,
+                [this](const segments::Summary& one) { return one.end.entry.index > compactor_->taken(); });
   const std::size_t behind = count_from(trims_to_, snapshots);
   if (behind > 1 || (behind == 1 && !is_settled(snapshots.back(), context))) return std::nullopt;
   const Index next = behind == 0 ? trims_to_ : snapshots.back().end.entry.index + 1;

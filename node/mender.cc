@@ -15,6 +15,10 @@ using segments::Position;
 // One larger than the longest entry: whoever stops behind the limit is within the bound.
 constexpr std::uint64_t kSlackBytes = 2 * std::uint64_t{segments::kRawBytesMax};
 
+// More than any segment holds, with the heads of its entries: behind a broken file that seems larger, others are gone.
+constexpr std::uint64_t kRoomBytesMax = 2 * kCompactionBytesMax;
+constexpr std::uint64_t kRoomGrowth = 4;
+
 // The damage that takes this entry away from readers, if there is one.
 const segments::Damage* damage_at(const std::vector<segments::Damage>& damages, Index index) {
   const auto found = std::ranges::find_if(damages, [index](const segments::Damage& damage) {
@@ -60,6 +64,7 @@ std::optional<Mending> MendingSearch::end(Index behind) const {
   // Others may have dropped it; and retention drops what is before it here, once a segment follows.
   if (low_water > TxnId() && written.next_id <= low_water) return std::nullopt;
   const Index held = files.empty() ? Index() : files.back().end.entry.index;
+  if (written.next_id == TxnId() && behind > held) return std::nullopt;  // no transaction is searched for
   return lacking(held + 1, written.entry.index, behind);
 }
 
@@ -78,6 +83,7 @@ std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index beh
   const segments::Damage* cause = damage_at(damages, last);
   Mending what{first, last};
   what.is_gap = cause == nullptr || archive.free(cause->file);
+  what.may_be_whole = !what.is_gap && cause->problem == segments::Problem::unreadable;
   if (first <= behind && !what.is_gap) return std::nullopt;
   if (first <= behind) what.first = behind + 1 + draw % (last - behind);
   if (what.first == Index(1)) what.begin = Position{};
@@ -96,8 +102,7 @@ std::optional<Mending> next_mending(const segments::Archive& archive, GroupId gr
   if (archive.replacing(group)) return std::nullopt;
   const MendingSearch search{archive, group, written, low_water, draw};
   if (auto what = search.damage(behind.entry)) {
-    // Without a mark there may be no retention that would remove the old file.
-    if (!what->is_gap && low_water > TxnId()) what->needed_from = low_water;
+    if (!what->is_gap) what->needed_from = low_water;
     return what;
   }
   if (auto what = search.end(behind.entry)) return what;
@@ -150,6 +155,12 @@ bool Mender::step(segments::Archive& archive, DiskQueue& out) {
 void Mender::end_if_full(DiskQueue& out) {
   const bool full = raw_bytes_ >= std::max(what_.bound.raw_bytes, options_.segment_bytes);
   if (next() <= what_.last && !full) return;
+  if (next() <= what_.last && what_.may_be_whole && raw_bytes_ < kRoomBytesMax) {
+    give_up(out);
+    rest_ = what_;
+    rest_->bound.raw_bytes = std::min(kRoomGrowth * raw_bytes_, kRoomBytesMax);
+    return;
+  }
   // Whoever told all that says another history than this node has: then nothing of it is kept.
   if (next() > what_.last && what_.end && file_->end() != *what_.end) return give_up(out);
   sealing_ = true;

@@ -6,7 +6,8 @@
 // follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
 // Nodes cut their history in different places, so others may have dropped the front of the segment that holds the low-water mark. Then
-// its rest is made anew under a name of its own, and retention removes the old file (is_superseded).
+// its rest is made anew under a name of its own, and the old file goes (is_superseded). Likewise if they lack what precedes the first
+// transaction.
 //
 // Memory: one answer, and what WriterOptions allows to wait for the disk. Cost of a step: one block.
 #pragma once
@@ -27,6 +28,7 @@ struct Mending {
   std::optional<segments::Position> end{};    // behind the last one, if this node knows it
   segments::Bound bound{};                    // of the old file; {}: nothing is left of that
   bool is_gap = false;                        // there is no old file, not even a broken one
+  bool may_be_whole = false;                  // the old file, which could not be read
   // Of the front, which may begin later, where others' history does. Not before this: retention would undo that.
   std::optional<TxnId> low_water{};
   // Of an old file: the low-water mark. What lies before it is left out if others do not have it any more.
@@ -71,14 +73,15 @@ class Mender {
   // It is not wanted any more: ends in failed(), at once if nothing was begun.
   void give_up(DiskQueue& out);
 
-  // Whole and durable: for Archive::replace(). What is larger than a segment should be ends earlier; the rest is a gap then.
+  // Whole and durable: for Archive::replace(). What is larger than a segment should be ends earlier, and the rest is a gap then;
+  // but in place of a file that may be whole it is begun again, with more room.
   const segments::Seal* written() const { return file_ && file_->done() ? &file_->written() : nullptr; }
   bool failed() const { return failed_; }
   // If it has failed: for Archive::add_stray().
   std::optional<segments::FileName> left_behind() const {
     return file_ ? file_->left_behind() : std::nullopt;
   }
-  // If it has failed because another's history begins later: what is to be made instead.
+  // If it has failed because another's history begins later, or for lack of room: what is to be made instead.
   const std::optional<Mending>& rest() const { return rest_; }
 
  private:

@@ -818,6 +818,11 @@ DiskReport Node::disk_report() const {
   const auto lost =
       std::ranges::find_if(groups_, [](const auto& group) { return group->lost().has_value(); });
   if (lost != groups_.end()) return {DiskCondition::damaged, describe_loss((*lost)->id(), *(*lost)->lost())};
+  if (const std::size_t files = archive_ ? archive_->unopened() : 0; files > 0) {
+    return {DiskCondition::damaged,
+            std::to_string(files) +
+                " files cannot be opened: see to their owner and the device; they are tried again"};
+  }
   if (const std::uint64_t places = damaged_places(); places > 0) {
     return {DiskCondition::damaged,
             std::to_string(places) + " damaged places, mended as soon as another node brings them"};

@@ -8,7 +8,8 @@ namespace reel::node {
 namespace {
 
 // The only segment, if its transactions are dropped and nothing could follow it: a catch-up has left it behind a gap that is dropped, too;
-// or a follower's log ends with it. The leader appends an entry only if its own segment needs one, and that may end earlier.
+// or what followed it has gone as damaged; or a follower's log ends with it. The leader appends an entry only if its own segment needs
+// one, and that may end earlier.
 const segments::Summary* dead_end(const Group& group, const segments::Archive& archive, TxnId low_water) {
   if (group.catching_up() || group.mends() || archive.segment(group.id(), 1) != nullptr) return nullptr;
   const segments::Summary* only = archive.segment(group.id(), 0);
@@ -17,6 +18,8 @@ const segments::Summary* dead_end(const Group& group, const segments::Archive& a
   const Index base = core.base().index;
   if (only->end.entry.index < base)
     return group.state().applied() >= base && group.state().first_id() <= low_water ? only : nullptr;
+  const segments::Position packed = group.packed();
+  if (only->end.entry.index == base && packed.entry.index > base && packed.next_id <= low_water) return only;
   const bool ends_the_log = core.last_index() == base && only->end.entry == core.base();
   return ends_the_log && core.role() != Role::leader ? only : nullptr;
 }

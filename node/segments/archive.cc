@@ -48,7 +48,7 @@ Archive::Archive(const Stamp& stamp, const ArchiveOptions& options) : stamp_(sta
 bool Archive::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   if (boot_ != Boot::done) return on_boot(result, out);
   const auto it = ops_.find(result.op);
-  if (it == ops_.end()) return on_stray(result);
+  if (it == ops_.end()) return on_stray(result) || on_reopening(result, out);
   const Op op = it->second;
   ops_.erase(it);
   if (op.purpose == Purpose::block) --in_flight_;
@@ -143,7 +143,8 @@ bool Archive::replacing(GroupId group) const {
   const auto is_removed = [group](const auto& each) {
     return each.first.group == group && each.second != io::DiskOpId();
   };
-  return std::ranges::any_of(leaving_, is_replaced) || std::ranges::any_of(strays_, is_removed);
+  return reopenings_.contains(group) || std::ranges::any_of(leaving_, is_replaced) ||
+         std::ranges::any_of(strays_, is_removed);
 }
 
 // No sync: what a crash brings back, the boot finds.
@@ -194,6 +195,9 @@ void Archive::remove(const FileName& name, std::optional<Seal> successor, node::
     return;
   }
   leaving.successor = std::move(successor);
+  unopened_.erase(name);
+  const auto reopening = reopenings_.find(name.group);
+  if (reopening != reopenings_.end() && reopening->second.check.name() == name) ++leaving.requests;
   const bool at_rest = leaving.requests == 0;
   leaving_.emplace(name, std::move(leaving));
   if (at_rest) leave(name, out);
@@ -515,6 +519,7 @@ void Archive::on_open(File& file, const io::DiskResult& result, node::DiskQueue&
   if (++file.attempts < kAttemptsMax) return open(file, out);
   file.open = File::Open::closed;
   open_.erase(file.seal.summary.name());
+  unopened_.emplace(file.seal.summary.name(), file.seal.file_bytes);
   give_up(file, Problem::unreadable);
 }
 

@@ -9,6 +9,7 @@
 // no refusal to start: damages() says which entries have to come from other replicas. Whoever repairs a file makes it anew
 // beside the damaged one, which serves what it still has until then, and has it replaced. A file of another node's, or of
 // a newer version, stops the start: it is not this node's to remove. So does a disk that does not take the seal of a whole file.
+// A file that cannot be opened may be whole, and the cause the same on all replicas (a wrong owner): reopen() tries it again.
 //
 // Memory: cache_bytes of blocks, but always the newest one, and the indexes of files_open_max files, each about a
 // thousandth of what the file holds.
@@ -102,7 +103,11 @@ class Archive {
   // What a writer has written() as a successor takes the place of the file of this name, be that whole, damaged or missing. A
   // crash leaves one of them. Whoever reads the group waits meanwhile.
   void replace(const Seal& successor, node::DiskQueue& out);
-  // Until that has ended, or the removal of a stray, nobody may begin a successor.
+  // Looks again, as a boot does, at the files that could not be opened; false if there are none. Those that are sealed now no longer
+  // count as damaged, unless they end behind `last` or another segment has got some of their entries.
+  // Requires !replacing(), and that nobody writes a segment of entries up to `last`.
+  bool reopen(GroupId group, Index last, node::DiskQueue& out);
+  // Until replace() or reopen() has ended, or the removal of a stray, nobody may begin a successor.
   [[nodiscard]] bool replacing(GroupId group) const;
   // An error has left the successor of this file on the disk. So it does in replace(), if that fails.
   void add_stray(const FileName& name) { strays_.try_emplace(name); }
@@ -120,6 +125,10 @@ class Archive {
   [[nodiscard]] bool free(const FileName& name) const;
   // Of a file that is there, and of which no seal will do: why.
   [[nodiscard]] std::optional<Problem> broken(const FileName& name) const;
+  // All that is known against this file is that it could not be opened.
+  [[nodiscard]] bool is_unopened(const FileName& name) const { return unopened_.contains(name); }
+  [[nodiscard]] bool has_unopened(GroupId group, FileKind kind) const;
+  [[nodiscard]] std::size_t unopened() const { return unopened_.size(); }
   // One segment holds all of these entries, and no damage of it is known.
   [[nodiscard]] bool has_whole_segment(GroupId group, Index first, Index last) const;
   // The whole ones, in the order of their indexes.
@@ -210,6 +219,11 @@ class Archive {
     bool placed = false;
     std::uint32_t attempts = 0;  // to place it, that failed
   };
+  // Of one group, a file at a time, in the order of names.
+  struct Reopening {
+    FileCheck check;
+    Index last;
+  };
   enum class Purpose : std::uint8_t { open, index, block, close, leave, verify };
   enum Part : std::uint32_t { kFirstSeal, kIndex, kLastSeal, kParts };  // of a file, around its blocks
   struct Op {
@@ -226,6 +240,10 @@ class Archive {
   void take(FileCheck& check);
   void fail(const std::string& what, io::DiskVerb verb, io::DiskStatus status);
   void fail(const io::DiskResult& result);
+  bool reopen_from(const FileName& first, Index last, node::DiskQueue& out);
+  bool on_reopening(const io::DiskResult& result, node::DiskQueue& out);
+  void take_back(const Reopening& done);
+  bool overlaps(const Summary& summary) const;
 
   // Files.
   std::expected<File*, Lack> locate(GroupId group, const Target& target);
@@ -283,6 +301,8 @@ class Archive {
   std::map<GroupId, std::vector<File*>> runs_;      // segments in order; never empty
   std::map<GroupId, std::uint64_t> segment_bytes_;  // of each run
   std::map<FileName, Problem> broken_;              // without a seal that holds
+  std::map<FileName, std::uint64_t> unopened_;  // the sizes of those, in either table, whose open has failed
+  std::map<GroupId, Reopening> reopenings_;
   std::map<FileName, Seal> drafts_;
   std::map<FileName, Leaving> leaving_;
   std::map<FileName, io::DiskOpId> strays_;  // and their removals in flight, or 0

@@ -50,6 +50,9 @@ class FileCheck {
   // When all is done.
   const std::optional<Verdict>& verdict() const { return verdict_; }
   const FileName& name() const { return name_; }
+  std::uint64_t file_bytes() const { return file_bytes_; }
+  // Else the verdict says nothing of what is in it.
+  bool was_opened() const { return step_ != Step::opening; }
 
  private:
   enum class Step : std::uint8_t {

@@ -128,7 +128,72 @@ void Archive::take(FileCheck& check) {
     broken_.emplace(check.name(), problem);
     count_damage(check.name().group, 1);
     note_found(check.name(), 0);
+    if (!check.was_opened()) unopened_.emplace(check.name(), check.file_bytes());
   }
+}
+
+// ---- later, of what could not be opened
+
+bool Archive::has_unopened(GroupId group, FileKind kind) const {
+  const auto first = unopened_.lower_bound({group, kind, Index()});
+  return first != unopened_.end() && first->first.group == group && first->first.kind == kind;
+}
+
+bool Archive::reopen(GroupId group, Index last, node::DiskQueue& out) {
+  REEL_ASSERT(recovered() && !replacing(group));
+  return reopen_from({group, FileKind::segment, Index()}, last, out);
+}
+
+bool Archive::reopen_from(const FileName& first, Index last, node::DiskQueue& out) {
+  const auto next = unopened_.lower_bound(first);
+  if (next == unopened_.end() || next->first.group != first.group) return false;
+  const Reopening reopening{FileCheck(stamp_, next->first, next->second), last};
+  reopenings_.emplace(first.group, reopening).first->second.check.start(out);
+  return true;
+}
+
+bool Archive::on_reopening(const io::DiskResult& result, node::DiskQueue& out) {
+  const auto found =
+      std::ranges::find_if(reopenings_, [&](auto& each) { return each.second.check.on_disk(result, out); });
+  if (found == reopenings_.end()) return false;
+  if (!found->second.check.verdict()) return true;
+  const Reopening done = std::move(found->second);
+  reopenings_.erase(found);
+  const FileName& name = done.check.name();
+  if (const auto leaving = leaving_.find(name); leaving != leaving_.end()) {
+    if (--leaving->second.requests == 0) leave(name, out);
+  } else if (done.check.was_opened()) {
+    take_back(done);
+  }
+  if (!reopen_from({name.group, name.kind, name.index + 1}, done.last, out)) served_.insert(name.group);
+  return true;
+}
+
+// Whatever is not sealed stays damaged, until it is mended or removed.
+void Archive::take_back(const Reopening& done) {
+  const FileName& name = done.check.name();
+  unopened_.erase(name);
+  const Seal* const seal = std::get_if<Seal>(&*done.check.verdict());
+  if (seal == nullptr) return;
+  if (const auto known = files_.find(name); known != files_.end()) {
+    REEL_ASSERT(known->second.problem == Problem::unreadable);
+    known->second.problem.reset();
+    known->second.attempts = 0;
+  } else {
+    if (seal->summary.end.entry.index > done.last || overlaps(seal->summary)) return;
+    broken_.erase(name);
+    add(*seal);
+  }
+  count_damage(name.group, -1);
+}
+
+bool Archive::overlaps(const Summary& summary) const {
+  const auto run = runs_.find(summary.group);
+  if (summary.kind != FileKind::segment || run == runs_.end()) return false;
+  const auto next = std::ranges::partition_point(run->second, [&](const File* file) {
+    return file->seal.summary.end.entry.index <= summary.begin.entry.index;
+  });
+  return next != run->second.end() && (*next)->seal.summary.begin.entry.index < summary.end.entry.index;
 }
 
 }  // namespace reel::segments
