@@ -88,6 +88,8 @@ Disk::Submitted Disk::submit(io::DiskRequest&& request, io::Instant now, const R
   pending.covered = completions_;
   pending.fails = fault.fails;
   pending.cut_short = fault.cut_short;
+  if (pending.request.verb == io::DiskVerb::open && is_denied(pending.request.name, now))
+    pending.fails = FaultKind::disk_denied;
   if (now < outage_.until) [[unlikely]] {
     const io::DiskVerb verb = pending.request.verb;
     if ((verb == io::DiskVerb::read && outage_.reads) || (verb == io::DiskVerb::open && outage_.opens))
@@ -111,8 +113,10 @@ io::DiskResult Disk::complete(std::uint32_t slot) {
   if (troubled_ || pending.fails) [[unlikely]]
     result.status = failure_of(pending);
   if (options_.capacity_bytes != 0 && result.status == io::DiskStatus::ok &&
-      !has_room(pending, options_.capacity_bytes))
+      !has_room(pending, options_.capacity_bytes)) {
     result.status = io::DiskStatus::no_space;
+    fired(FaultKind::disk_full);
+  }
   if (result.status == io::DiskStatus::ok) {
     result.status = carry_out(pending, result);
   } else if (request.verb == io::DiskVerb::write) {

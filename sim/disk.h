@@ -74,9 +74,10 @@ struct ReadOutage {
 
 // What befalls one request, and no other.
 struct RequestFault {
-  io::Duration delay{};              // disk.stall
-  std::optional<FaultKind> fails{};  // disk.eio, disk.sync_error, disk.full; disk.short of a write
-  bool cut_short = false;            // disk.short of a read
+  io::Duration delay{};  // disk.stall
+  std::optional<FaultKind>
+      fails{};             // disk.eio, disk.sync_error, disk.full, disk.denied; disk.short of a write
+  bool cut_short = false;  // disk.short of a read
   // The same read has failed before: ever() takes that for disk.latent, as the process must.
   bool again = false;
 };
@@ -131,11 +132,14 @@ class Disk {
   }
   io::Instant stalled_until() const { return stalled_until_; }
   void set_faults(const DiskFaults& faults);
+  const DiskFaults& faults() const { return faults_; }
   // disk.eio, disk.short, disk.sync_error: the next operation that can meet it does.
   void fail_next(FaultKind kind);
   // disk.eio of a list, open, create, rename or remove, after so many others. It has no effect.
   void fail_of_names(std::uint32_t after);
   void set_outage(const ReadOutage& outage) { outage_ = outage; }
+  // disk.denied: until then the durable file of this name cannot be opened, whatever it is renamed to. Its handles go on working.
+  void deny(const std::string& name, io::Instant until);
   // No operation fails any more because of what was ordered before. Damage stays.
   void end_failures();
   // Of sectors at rest. Each requires settled().
@@ -242,6 +246,7 @@ class Disk {
     std::uint64_t created = 0;                 // completion of its create
     std::uint64_t serial = 0;                  // submission of its create
     std::uint64_t confirmed = 0;               // completions that a lying sync has covered
+    io::Instant denied_until{};
   };
   struct VolatileName {
     bool create = false;  // or rename to this name; else remove
@@ -288,6 +293,7 @@ class Disk {
 
   io::DiskStatus carry_out(Pending& pending, io::DiskResult& result);
   io::DiskStatus failure_of(const Pending& pending);
+  bool is_denied(const std::string& name, io::Instant now) const;
   bool met(FaultKind kind);
   void fail_write(const Pending& pending);
   void fail_sync(const Pending& pending);

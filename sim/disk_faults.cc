@@ -49,7 +49,19 @@ void Disk::fail_of_names(std::uint32_t after) {
   set_faults(faults_);
 }
 
+void Disk::deny(const std::string& name, io::Instant until) {
+  const Inode inode = durable_inode(name);
+  REEL_CHECK(inode != kNoInode);
+  inodes_[inode].denied_until = std::max(inodes_[inode].denied_until, until);
+}
+
+bool Disk::is_denied(const std::string& name, io::Instant now) const {
+  const auto found = visible_names_.find(name);
+  return found != visible_names_.end() && now < inodes_[found->second].denied_until;
+}
+
 void Disk::end_failures() {
+  for (File& file : inodes_) file.denied_until = {};
   for (Pending& pending : pending_) {
     pending.fails.reset();
     pending.cut_short = false;
@@ -90,6 +102,7 @@ io::DiskStatus Disk::failure_of(const Pending& pending) {
   }
   if (pending.fails) {
     fired(*pending.fails);
+    if (pending.fails == FaultKind::disk_denied) return io::DiskStatus::refused;
     return pending.fails == FaultKind::disk_full ? io::DiskStatus::no_space : io::DiskStatus::io_error;
   }
   if (is_sync(verb) && met(FaultKind::disk_sync_error)) return io::DiskStatus::io_error;

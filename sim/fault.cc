@@ -206,7 +206,8 @@ bool Faults::aims(FaultKind kind) {
          kind == FaultKind::disk_stall || kind == FaultKind::disk_sync_error || kind == FaultKind::disk_eio ||
          kind == FaultKind::disk_short || kind == FaultKind::disk_read_outage ||
          kind == FaultKind::disk_scratch || kind == FaultKind::disk_lost_file ||
-         kind == FaultKind::node_retune || kind == FaultKind::admin_snapshot;
+         kind == FaultKind::disk_denied || kind == FaultKind::node_retune ||
+         kind == FaultKind::admin_snapshot;
 }
 
 std::vector<io::NodeId> Faults::subjects(const FaultProgram& program) const {

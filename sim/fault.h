@@ -62,7 +62,7 @@ struct FaultProgram {
   bool backward = false;  // clocks: behind, or slow
   // Delay, disk.latency: added; node.slow: what a step takes; clock.offset: wrong by; otherwise: between two strikes.
   io::Duration mean{};
-  // Mean length of a clog, stall, pause, freeze or downtime; delay: mean of the tail; clock.step: mean of a step;
+  // Mean length of a clog, stall, pause, freeze, denial or downtime; delay: mean of the tail; clock.step: mean of a step;
   // bandwidth: what may wait for the link; client.zombie: the least that it stands still; admin.truncate: until the order is
   // taken back; admin.pause: what is asked for.
   io::Duration length{};
@@ -254,6 +254,7 @@ class Faults {
               std::span<const DiskItem> items, std::uint64_t draw);
   void scratch(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void lose_files(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
+  void deny_files(const FaultProgram& program, std::uint64_t strike, io::NodeId node);
   void rot_quorum(const FaultProgram& program, std::uint64_t strike);
   void begin_to_forget(const FaultProgram& program, bool on);
   void forget(std::size_t index, std::uint64_t strike);

@@ -167,6 +167,7 @@ bool Faults::strikes_disk(const FaultProgram& program, std::uint64_t strike, io:
     case FaultKind::disk_stale_read: strike_sector(program, strike, node); return true;
     case FaultKind::disk_scratch: scratch(program, strike, node); return true;
     case FaultKind::disk_lost_file: lose_files(program, strike, node); return true;
+    case FaultKind::disk_denied: deny_files(program, strike, node); return true;
     case FaultKind::disk_wiped: wipe(program, strike, node); return true;
     case FaultKind::disk_swapped: swap_disks(program, strike, node); return true;
     case FaultKind::node_upgrade: take_upgrade_back(program, strike, node); return true;
@@ -346,6 +347,37 @@ void Faults::lose_files(const FaultProgram& program, std::uint64_t strike, io::N
   }
   world_.record_fault(program.kind, node, files.size(), where);
   disk.fired(program.kind);
+}
+
+// Files get another owner for a while: somebody has run a command as root, on one node or on all. As a rule they are some or all of those
+// that can be fetched; else of all. Half of the times the nodes are started again with it. Neutral: none.
+void Faults::deny_files(const FaultProgram& program, std::uint64_t strike, io::NodeId node) {
+  constexpr std::uint32_t kOthersPermille = 200;
+  Decisions& decisions = world_.decisions();
+  const auto key = [&](std::uint32_t which) {
+    return ChoiceKey{Choice::fault_target, place_of(program, which), 0, strike};
+  };
+  const std::uint32_t share = share_of_files(decisions, key(6));
+  const bool others_too = decisions.permille(key(8), kOthersPermille);
+  const bool restarts = decisions.one_in(key(9), 2);
+  const bool everywhere = decisions.one_in(key(10), 3);
+  const io::Instant until = world_.time() + delay_of(program, strike);
+  for (const io::NodeId each : everywhere ? world_.machines(MachineRole::node) : std::vector{node}) {
+    const std::vector<DiskItem> items = items_of(each);
+    std::vector<std::string> files = files_of(items, true);
+    if (others_too) std::ranges::copy(files_of(items, false), std::back_inserter(files));
+    std::erase_if(files, [&](const std::string& file) {
+      return !FileDraws(decisions, place_of(program, 7), strike, file).is_struck(share);
+    });
+    if (files.empty() || !ledger_.grant({each, LossClass::device, program.kind})) continue;
+    std::string where;
+    for (const std::string& file : files) {
+      add_clause(where, file);
+      world_.disk(each).deny(file, until);
+    }
+    world_.record_fault(program.kind, each, files.size(), where);
+    if (restarts) world_.crash(each, {.restart_after = io::milliseconds(1)});
+  }
 }
 
 // The same content is damaged wherever a quorum holds it. Nobody promises that it can be read again; only that nobody

@@ -13,11 +13,15 @@ namespace {
 
 using io::NodeId;
 
-// A machine that makes files, and writes, syncs and reads its first one, all the time and whatever becomes of it.
+// A machine that makes files, and writes, syncs and reads its first one, all the time and whatever becomes of it. A later
+// life opens the very first.
 class DiskHost final : public io::Host {
  public:
   explicit DiskHost(io::Ports& ports, std::uint32_t life) : ports_(ports), life_(life) {}
-  void on_start() override { make(); }
+  void on_start() override {
+    if (life_ > 1) submit(io::DiskVerb::open, 0);
+    make();
+  }
   void on_wake() override {
     if (awaited_ == 0) ++step_ % 64 == 0 ? make() : work();
     ports_.clock.wake_at(ports_.clock.now().monotonic + io::milliseconds(1));
@@ -49,6 +53,10 @@ class DiskHost final : public io::Host {
     request.verb = verb;
     request.file = io::FileId(verb == io::DiskVerb::create ? file_ : 1);
     request.offset = page * io::kSectorBytes;
+    if (verb == io::DiskVerb::open) {
+      request.file = io::FileId(UINT32_MAX);
+      request.name = "f1-1";
+    }
     if (verb == io::DiskVerb::create)
       request.name = "f" + std::to_string(life_) + "-" + std::to_string(file_);
     if (verb == io::DiskVerb::create || verb == io::DiskVerb::read) request.length = 16 * io::kSectorBytes;
@@ -201,6 +209,25 @@ TEST(Faults, FilesAreLostInEveryWayButNoneThatNobodyWouldMiss) {
   EXPECT_FALSE(told.contains("f1-1 "));
   EXPECT_EQ(std::ranges::count_if(kNodes, [&](NodeId node) { return run.ledger.lost(node); }), 2);
   EXPECT_TRUE(std::ranges::none_of(kNodes, [&](NodeId node) { return run.ledger.beyond_mending(node); }));
+}
+
+TEST(Faults, DeniedFilesAreRefusedForAWhileAndLoseNothing) {
+  // A denial could outlast its program, or make the ledger give a node up.
+  FaultProgram program = program_of(FaultKind::disk_denied, 200, 2000);
+  program.length = io::seconds(60);
+  Disks run(plan_of(program), LedgerMode::bounded);
+  run.ledger.describe(1, 0, kNodes);
+  const auto refusals_of_a_start = [&run] {
+    const std::uint64_t before = run.world.counters()[FaultKind::disk_denied].fired;
+    for (const NodeId node : kNodes) run.world.crash(node, {.restart_after = io::microseconds(1)});
+    run.world.run_for(io::milliseconds(5));
+    return run.world.counters()[FaultKind::disk_denied].fired - before;
+  };
+  run.world.run_until(program.end - io::milliseconds(10));
+  EXPECT_GT(refusals_of_a_start(), 0u);
+  run.world.run_until(program.end);
+  EXPECT_EQ(refusals_of_a_start(), 0u);
+  EXPECT_TRUE(std::ranges::none_of(kNodes, [&](NodeId node) { return run.ledger.lost(node); }));
 }
 
 TEST(Faults, WhatShowsSparesNothing) {

@@ -68,8 +68,9 @@ constexpr std::array<std::string_view, kFaultKinds> kNames{
     "disk.scratch",
     "node.retune",
     "disk.lost_file",
+    "disk.denied",
 };
-static_assert(static_cast<std::size_t>(FaultKind::disk_lost_file) + 1 == kFaultKinds);
+static_assert(static_cast<std::size_t>(FaultKind::disk_denied) + 1 == kFaultKinds);
 }  // namespace
 
 std::string_view name_of(FaultKind kind) {
@@ -127,6 +128,7 @@ bool strikes(FaultKind kind) {
     case FaultKind::disk_read_outage:
     case FaultKind::disk_scratch:
     case FaultKind::disk_lost_file:
+    case FaultKind::disk_denied:
     case FaultKind::disk_wiped:
     case FaultKind::disk_swapped:
     case FaultKind::disk_rot_quorum:
@@ -160,7 +162,7 @@ bool stops_nodes(FaultKind kind) {
   return (kind >= FaultKind::disk_rot && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind) ||
          kind == FaultKind::node_upgrade || kind == FaultKind::disk_read_outage ||
          kind == FaultKind::disk_scratch || kind == FaultKind::disk_lost_file ||
-         kind == FaultKind::node_retune;
+         kind == FaultKind::disk_denied || kind == FaultKind::node_retune;
 }
 
 bool makes_forget(FaultKind kind) {

@@ -79,8 +79,9 @@ enum class FaultKind : std::uint8_t {
   disk_scratch,
   node_retune,
   disk_lost_file,
+  disk_denied,
 };
-inline constexpr std::size_t kFaultKinds = 65;
+inline constexpr std::size_t kFaultKinds = 66;
 // Beyond what the ledger ever allows in bounded mode: only `--mode unbounded` has it.
 [[nodiscard]] constexpr bool only_unbounded(FaultKind kind) {
   return kind == FaultKind::disk_rot_quorum || kind == FaultKind::clock_wild;

@@ -140,6 +140,7 @@ constexpr AtSites kAtSites[] = {
     {Sites::requests, FaultKind::disk_short, 100},
     {Sites::marks, FaultKind::disk_scratch, 100},
     {Sites::marks, FaultKind::disk_lost_file, 100},
+    {Sites::marks, FaultKind::disk_denied, 100},
 };
 
 // Milliseconds as often as minutes. One in three is a wrong time zone, day or year: longer than sessions last and history is kept.
@@ -297,6 +298,10 @@ void PlanDraw::fill_strikes(FaultProgram& program, std::uint32_t number) {
     case FaultKind::node_retune:
       between(12, 2);
       lasting(5, 500);
+      break;
+    case FaultKind::disk_denied:
+      between(6, 1);
+      lasting(200, 8000);
       break;
     case FaultKind::node_restart_all:
       between(4, 1);

@@ -27,7 +27,7 @@ inline FaultProgram program_of(FaultKind kind, std::int64_t start_ms, std::int64
 inline bool is_of_disks(FaultKind kind) {
   return (kind >= FaultKind::disk_dirent_loss && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind) ||
          kind == FaultKind::disk_read_outage || kind == FaultKind::disk_scratch ||
-         kind == FaultKind::disk_lost_file;
+         kind == FaultKind::disk_lost_file || kind == FaultKind::disk_denied;
 }
 
 inline FaultPlan plan_of(FaultProgram program) {

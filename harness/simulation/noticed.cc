@@ -111,6 +111,10 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::disk_lost_file, "group.no_snapshot_can_be_read", kNamesItsCause},
     {FaultKind::disk_lost_file, "node.stopped_by.damage", kNamesItsCause},
 
+    {FaultKind::disk_denied, "group.reopens_files", kNamesItsCause},
+    {FaultKind::disk_denied, "group.no_snapshot_can_be_read", kNamesItsCause},
+    {FaultKind::disk_denied, "node.stopped_by.denial", kNamesItsCause},
+
     // By the scrubber.
     {FaultKind::disk_rot, "node.damaged_journal_file", kNamesItsCause},
     {FaultKind::disk_rot, "node.damaged_table", kNamesItsCause},

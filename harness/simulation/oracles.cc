@@ -66,6 +66,7 @@ Oracles::Oracles(std::vector<NodeId> voters, const OracleOptions& options,
       consensus_(std::move(voters)),
       logs_(options.partitions),
       locks_(options.partitions, model::LockOracle(options.lock_keys_max)),
+      last_transactions_(options.partitions),
       has_bank_(options.bank),
       has_lists_(options.lists),
       feeds_(options.partitions),
@@ -124,7 +125,7 @@ void Oracles::on_applied(NodeId node, const node::NoteApplied& applied) {
   if (applied.identity.kind != EntryKind::transactions) return;
   model::LogOracle& log = log_of(applied.group);
   if (applied.payload.size() == log::kEntryHeaderBytes) return on_base(node, applied);
-  const bool is_new = applied.next > TxnId() && !feeds_of(applied.group).knows(TxnId(applied.next.value - 1));
+  const std::uint64_t known = log.size();
   const bool readable =
       log::for_each_transaction(applied.payload.span(), TxnId(0), [&](const log::Transaction& transaction) {
         take(log.applied(node, transaction.id, model_of(transaction)));
@@ -145,15 +146,15 @@ void Oracles::on_applied(NodeId node, const node::NoteApplied& applied) {
         }
       });
   if (!readable) complain("entry-format", "an applied entry cannot be parsed");
-  if (!readable || !is_new) return;
-  last_transactions_[applied.group] = applied.identity.index;
+  if (!readable || log.size() == known) return;
+  last_transactions_[applied.group.value - 1] = applied.identity.index;
   const std::uint64_t time = feeds_of(applied.group).time_of(TxnId(applied.next.value - 1));
   take(times_.committed(applied.group, applied.identity.term, time));
 }
 
 bool Oracles::logs_the_last_transaction(const node::Group& group) const {
-  const auto last = last_transactions_.find(group.id());
-  return last != last_transactions_.end() && group.core().at(last->second).has_value();
+  const Index last = last_transactions_[group.id().value - 1];
+  return last > Index() && group.core().at(last).has_value();
 }
 
 // Of which the lock and feed oracles hear from the first node alone.

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -134,9 +133,9 @@ class Oracles final : public node::StepObserver {
   model::TimeOracle times_;
   model::ConsensusOracle consensus_;
   model::RetryOracle retries_;
-  std::vector<model::LogOracle> logs_;          // by partition
-  std::vector<model::LockOracle> locks_;        // likewise
-  std::map<GroupId, Index> last_transactions_;  // likewise: the entry of each
+  std::vector<model::LogOracle> logs_;    // by partition
+  std::vector<model::LockOracle> locks_;  // likewise
+  std::vector<Index> last_transactions_;  // likewise: the entry of each; 0: none
   std::optional<SessionId> forbidden_;
   bool has_bank_;
   bool has_lists_;

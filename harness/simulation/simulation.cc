@@ -350,7 +350,7 @@ void Simulation::found_damage(const node::Node& node) {
 
 // The others bring it another one, as a rule. But the ledger counts on this one, and may have let theirs be damaged.
 void Simulation::lost_its_state(NodeId node) {
-  if (ledger_.lost(node)) return;
+  if (ledger_.lost(node) || world().disk(node).in_this_life(sim::FaultKind::disk_denied)) return;
   oracles().complain("lost-state", "node " + std::to_string(node.value) +
                                        " can read no snapshot, though no fault has taken one from it");
 }

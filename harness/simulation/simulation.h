@@ -158,7 +158,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
     std::function<Progress()> progress;
   };
   // The healed core has to bring `ended`, which lies in the client's memory, to `all`.
-  void await(std::string_view name, NodeId client, const std::uint32_t& ended, std::uint32_t all);
+  void await(std::string_view name, NodeId client, const std::uint32_t* ended, std::uint32_t all);
   void add_clients();
   void add_appenders();
   void add_readers();

@@ -53,9 +53,9 @@ void Simulation::add_clients() {
   add_backup_client();
 }
 
-void Simulation::await(std::string_view name, NodeId client, const std::uint32_t& ended, std::uint32_t all) {
+void Simulation::await(std::string_view name, NodeId client, const std::uint32_t* ended, std::uint32_t all) {
   if (takes_part(client))
-    askers_.push_back({name, client, [&ended, all] { return Asker::Progress{ended, all}; }});
+    askers_.push_back({name, client, [ended, all] { return Asker::Progress{*ended, all}; }});
 }
 
 void Simulation::add_appenders() {
@@ -146,7 +146,7 @@ void Simulation::add_log_clients() {
     plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
     log_memories_.push_back(std::make_unique<LogClientMemory>());
     LogClientMemory& memory = *log_memories_.back();
-    await("a log client", plan.self, memory.operations.ended, plan.operations);
+    await("a log client", plan.self, &memory.operations.ended, plan.operations);
     add_client(plan.self, std::nullopt, [this, plan, &memory](io::Ports& ports) {
       return make_log_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -171,7 +171,7 @@ void Simulation::add_lock_clients() {
     plan.seed = options_.seed;
     lock_memories_.push_back(std::make_unique<LockClientMemory>());
     LockClientMemory& memory = *lock_memories_.back();
-    await("a lock client", plan.self, memory.operations.ended, plan.operations);
+    await("a lock client", plan.self, &memory.operations.ended, plan.operations);
     add_client(plan.self, std::nullopt, [this, plan, &memory](io::Ports& ports) {
       return make_lock_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -189,7 +189,7 @@ void Simulation::add_stream_clients() {
     plan.streams = static_cast<std::uint32_t>(capped(shape_.streams));
     plan.think_mean = shape_.storm / (4 * std::int64_t{shape_.streams});
     StreamMemory& memory = *stream_memories_.emplace_back(std::make_unique<StreamMemory>());
-    await("a stream client", plan.self, memory.operations.ended, plan.streams);
+    await("a stream client", plan.self, &memory.operations.ended, plan.streams);
     add_client(plan.self, Conduct{.writes = pace_of(plan.appender)}, [this, plan, &memory](io::Ports& ports) {
       return make_stream_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -223,7 +223,7 @@ void Simulation::add_bank_clients() {
   for (std::uint32_t i = 0; i < shape_.bank_clients; ++i) {
     const SubmittingPlan plan = submitting_plan(kBankGroup, shape_.bank_operations, shape_.bank_outstanding);
     SubmittingMemory& memory = *bank_memories_.emplace_back(std::make_unique<SubmittingMemory>());
-    await("a teller", plan.self, memory.operations.ended, plan.operations);
+    await("a teller", plan.self, &memory.operations.ended, plan.operations);
     add_client(plan.self, conduct_of(plan, memory), [this, plan, &memory](io::Ports& ports) {
       return make_bank_client(ports, plan, shape_.bank_accounts, memory, oracles(), world().decisions());
     });
@@ -234,7 +234,7 @@ void Simulation::add_list_clients() {
   for (std::uint32_t i = 0; i < shape_.list_clients; ++i) {
     const SubmittingPlan plan = submitting_plan(kListGroup, shape_.list_operations, shape_.list_outstanding);
     ListMemory& memory = *list_memories_.emplace_back(std::make_unique<ListMemory>());
-    await("a list client", plan.self, memory.operations.ended, plan.operations);
+    await("a list client", plan.self, &memory.operations.ended, plan.operations);
     add_client(plan.self, conduct_of(plan, memory), [this, plan, &memory](io::Ports& ports) {
       return make_list_client(ports, plan, shape_.list_keys, memory, oracles(), world().decisions());
     });
@@ -299,7 +299,7 @@ void Simulation::add_group_admin() {
   plan.operations = static_cast<std::uint32_t>(capped(shape_.group_admin_operations));
   plan.partitions = total_;
   plan.think_mean = shape_.storm / (2 * std::int64_t{shape_.group_admin_operations});
-  await("the reader group's operator", plan.self, group_admin_memory_.answered, plan.operations);
+  await("the reader group's operator", plan.self, &group_admin_memory_.answered, plan.operations);
   add_client(
       plan.self, std::nullopt,
       [this, plan](io::Ports& ports) {
@@ -329,7 +329,7 @@ void Simulation::add_view_clients() {
     plan.think_mean = shape_.storm / (3 * static_cast<std::int64_t>(shape_.view_operations));
     view_memories_.push_back(std::make_unique<ViewMemory>());
     ViewMemory& memory = *view_memories_.back();
-    await("a view client", plan.self, memory.operations.ended, plan.operations);
+    await("a view client", plan.self, &memory.operations.ended, plan.operations);
     // No pace: it mounts partitions anew, and shows its library answers that no node gave.
     add_client(plan.self, Conduct{}, [this, plan, &memory](io::Ports& ports) {
       return make_view_client(ports, plan, memory, view_truth_, oracles(), world().decisions());
@@ -348,7 +348,7 @@ void Simulation::add_query_clients() {
     plan.seed = options_.seed;
     query_memories_.push_back(std::make_unique<QueryMemory>());
     QueryMemory& memory = *query_memories_.back();
-    await("a query client", plan.self, memory.operations.ended, plan.operations);
+    await("a query client", plan.self, &memory.operations.ended, plan.operations);
     add_client(plan.self, std::nullopt, [this, plan, &memory](io::Ports& ports) {
       return make_query_client(ports, plan, memory, oracles(), world().decisions());
     });
@@ -369,7 +369,7 @@ void Simulation::add_backup_client() {
            (!options_.faults || std::ranges::count(*options_.faults, kind) > 0);
   };
   backup_memory_ = std::make_unique<BackupMemory>();
-  await("the backup client", plan.self, backup_memory_->steps, steps);
+  await("the backup client", plan.self, &backup_memory_->steps, steps);
   add_client(
       plan.self, std::nullopt,
       [this, plan](io::Ports& ports) {

@@ -16,6 +16,7 @@ constexpr const char* kMisplaced = "node.stopped_by.misplaced_bytes";
 constexpr const char* kNoCopy = "node.stopped_by.no_readable_copy";
 constexpr const char* kNoSpace = "node.stopped_by.no_space";
 constexpr const char* kReadOnly = "node.stopped_by.read_only";
+constexpr const char* kDenial = "node.stopped_by.denial";
 constexpr const char* kSync = "node.stopped_by.failed_sync";
 constexpr const char* kDevice = "node.stopped_by.device_error";
 constexpr const char* kNoSnapshot = "node.stopped_by.no_snapshot";
@@ -47,6 +48,8 @@ constexpr Phrase kPhrases[] = {
     {": no space)", kNoSpace},
     {"(read-only)", kReadOnly},
     {": read-only)", kReadOnly},
+    {"(refused)", kDenial},
+    {": refused)", kDenial},
     {"a sync of the journal failed", kSync},
     {"raising the incarnation failed", kTables},
     {"no snapshot ", kNoSnapshot},
@@ -96,6 +99,8 @@ constexpr Explanation kExplanations[] = {
     {FaultKind::disk_short, kDevice, false},
     {FaultKind::disk_short, kTables, false},
     {FaultKind::disk_read_outage, kDevice, false, kSparesFiles},
+    {FaultKind::disk_denied, kDenial, false},
+    {FaultKind::disk_denied, kNoSnapshot, false},
     {FaultKind::disk_full, kNoSpace, false},
     {FaultKind::disk_full, kTables, false},
     {FaultKind::disk_read_only, kReadOnly, false},
