@@ -59,7 +59,7 @@ if(REEL_TESTS)
   reel_property(raft_property_test raft_property_test.cc LIBS reel_raft_testing)
   reel_property(node_property_test node_property_test.cc LIBS reel_node)
   reel_property(journal_property_test journal_property_test.cc LIBS reel_journal)
-  reel_property(retention_property_test retention_property_test.cc LIBS reel_testing)
+  reel_property(cluster_property_test cluster_property_test.cc LIBS reel_testing)
 endif()
 
 if(REEL_FUZZERS)

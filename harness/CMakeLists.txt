@@ -84,7 +84,7 @@ reel_test(harness_scenarios_test scenarios/clocks_test.cc scenarios/damaged_hist
                                  scenarios/incomplete_history_test.cc scenarios/retention_test.cc
                                  scenarios/reads_and_disks_test.cc scenarios/replication_test.cc
                                  scenarios/thin_links_test.cc scenarios/transactions_test.cc scenarios/gray_failures_test.cc
-                                 scenarios/partial_partitions_test.cc LIBS reel_testing)
+                                 scenarios/partial_partitions_test.cc scenarios/denied_files_test.cc LIBS reel_testing)
 reel_test(testing_cluster_test testing/cluster_test.cc testing/state_machine_test.cc LIBS reel_testing)
 if(REEL_TESTS)
   add_test(NAME golden_traces COMMAND ${CMAKE_SOURCE_DIR}/harness/checks/replay_traces $<TARGET_FILE:reel-sim>)

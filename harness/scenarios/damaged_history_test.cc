@@ -9,15 +9,6 @@
 namespace reel::testing {
 namespace {
 
-// Until the logs of the first so many nodes begin behind a snapshot; how many transactions that took.
-std::uint64_t commit_until_compacted(Cluster& cluster, Client& client, std::uint32_t nodes) {
-  std::uint64_t count = 0;
-  for (std::uint32_t node = 1; node <= nodes; ++node) {
-    while (cluster.log_begins(node) < 4 && count < 2000) commit(client, noise(count++));
-  }
-  return count;
-}
-
 // The node has applied transactions that it had no room to pack, and the others have dropped them; then one of them rots there.
 void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t node, std::uint64_t others = 2) {
   commit(client, "first");
@@ -29,6 +20,13 @@ void rot_what_others_dropped(Cluster& cluster, Client& client, std::uint32_t nod
   ASSERT_EQ(cluster.log_begins(node), 1u);
   ASSERT_GT(cluster.rot(node, noise(5).substr(100, 20)), 0u);
   cluster.fill_disk(node, false);
+}
+
+// The one before the `newer` ones, while the node is down.
+void ruin_a_segment(Cluster& cluster, std::uint32_t node, std::size_t newer) {
+  cluster.crash(node);
+  ASSERT_GT(cluster.rot_segments(node, true, newer + 1, newer), 0u);
+  cluster.restart(node);
 }
 
 // Nobody could bring the body, and nothing behind it ever left the journal.
@@ -142,6 +140,78 @@ TEST(Scenarios, HistoryThatRotsComesBackBeforeAnybodyAsks) {
   });
 }
 
+// The others' history began with the first transaction, a node's own before it. Without a low-water mark it wanted all of that, for ever.
+TEST(Scenarios, TheFirstSegmentIsMendedWithoutWhatPrecedesTheFirstTransaction) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      client.sleep(io::seconds(2));
+      for (const std::uint32_t node : {2, 3}) cluster.save(node);
+      client.sleep(io::seconds(1));
+      commit(client, noise(0));
+      save_everywhere(cluster, client);
+      commit(client, noise(1));
+      save_everywhere(cluster, client);
+      cluster.crash(1);
+      for (const std::uint32_t node : {2, 3}) ruin_a_segment(cluster, node, 2);
+      client.sleep(io::seconds(30));
+      ASSERT_EQ(cluster.seen("group.empty_damage_goes"), 2u);
+      ASSERT_GT(cluster.rot(1, noise(0)), 0u);
+      cluster.restart(1);
+      client.sleep(io::seconds(20));
+      EXPECT_EQ(cluster.damaged(1), 0u) << cluster.inspect(1);
+      for (const std::uint32_t node : {2, 3}) cluster.crash(node);
+      const auto found = client.read(0, 0, kSoon);
+      ASSERT_TRUE(found && !found->empty());
+      EXPECT_EQ(found->front().data, noise(0));
+    });
+  });
+}
+
+// Four on each node, of leaders' first entries.
+void make_segments_without_transactions(Cluster& cluster, Client& client) {
+  for (int segments = 0; segments < 4; ++segments) {
+    (void)next_leader(cluster, client);
+    ASSERT_TRUE(client.transfer(cluster.follower(1)));
+    save_everywhere(cluster, client);
+  }
+}
+
+void expect_mending_to_end(Cluster& cluster, Client& client) {
+  client.sleep(io::seconds(30));
+  const std::uint64_t begun = cluster.seen("group.mends_a_segment");
+  client.sleep(io::seconds(20));
+  EXPECT_EQ(cluster.seen("group.mends_a_segment"), begun);
+}
+
+// A damaged segment without a transaction went, and left a hole behind an older one. Nobody had what belonged there.
+TEST(Scenarios, AHoleBeforeTheFirstTransactionIsNotAskedForForEver) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      make_segments_without_transactions(cluster, client);
+      for (const std::uint32_t node : {1, 2, 3}) ruin_a_segment(cluster, node, 2);
+      expect_mending_to_end(cluster, client);
+      EXPECT_EQ(cluster.seen("group.empty_front_goes"), 3u) << cluster.inspect(1);
+    });
+  });
+}
+
+// Likewise between history and the log, of a node that had come by a state whose history nobody had any more.
+TEST(Scenarios, AnEndBeforeTheFirstTransactionIsNotAskedForForEver) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      make_segments_without_transactions(cluster, client);
+      for (const std::uint32_t node : {1, 2, 3}) ruin_a_segment(cluster, node, 1);
+      client.sleep(io::seconds(40));
+      cluster.replace_disk(1);
+      cluster.restart(1);
+      expect_mending_to_end(cluster, client);
+    });
+  });
+}
+
 // The scrubber ran behind the end of a log, or of a history, that grew faster than it read, and never came to anything else.
 TEST(Scenarios, ADiskIsVerifiedAlthoughItsLogsGrow) {
   for (const std::uint64_t segment_bytes : {4096u, 4u << 20}) {
@@ -250,29 +320,6 @@ TEST(Scenarios, AStateBeyondTheLogReplacesNoOther) {
       EXPECT_EQ(cluster.seen("group.no_snapshot_can_be_read"), 0u);
       cluster.heal();
       expect_agreement(cluster, client, 3);
-    });
-  });
-}
-
-// For one start no node could open its saved states. Each removed them, to fetch another one's.
-TEST(Scenarios, StatesThatNobodyCanReadStay) {
-  for_seeds([](std::uint64_t seed) {
-    Cluster cluster({.seed = seed, .segment_bytes = 8192});
-    expect_run(cluster, [&](Client& client) {
-      const std::uint64_t count = commit_until_compacted(cluster, client, 3);
-      for (std::uint32_t node = 1; node <= 3; ++node) cluster.deny_snapshots(node);
-      cluster.power_loss();
-      client.sleep(kSoon);
-      ASSERT_EQ(cluster.seen("group.no_snapshot_can_be_read"), 3u);
-      for (std::uint32_t node = 1; node <= 3; ++node) {
-        EXPECT_GT(cluster.damaged(node), 0u);
-        cluster.deny_snapshots(node, false);
-      }
-      cluster.crash(1);  // one is enough
-      cluster.restart(1);
-      commit(client, "last");
-      expect_agreement(cluster, client, 3);
-      EXPECT_EQ(log_of(client).size(), count + 1);
     });
   });
 }

@@ -1,4 +1,4 @@
-// What is dropped has to go, also where no entry ever follows. fuzz/retention_property_test.cc looks for more of these.
+// What is dropped has to go, also where no entry ever follows. fuzz/cluster_property_test.cc looks for more of these.
 #include <gtest/gtest.h>
 
 #include "harness/scenarios/script.h"
@@ -59,6 +59,44 @@ TEST(Scenarios, TheLogLetsGoOfWhatADamagedSegmentHeld) {
     removed += cluster.seen("group.dropped_damage_goes");
   }
   EXPECT_GT(removed, 0u);
+}
+
+// Likewise, when the state that the node had started from has gone as damaged, too.
+TEST(Scenarios, TheLogLetsGoOfWhatADamagedStateHeld) {
+  for (int lead_ms = 0; lead_ms < 200 && !HasFailure(); lead_ms += 20) {
+    SCOPED_TRACE("rot " + std::to_string(lead_ms) + " ms before the order");
+    Cluster cluster({.partitions = 2, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      client.sleep(io::seconds(5));
+      save_everywhere(cluster, client);
+      const std::uint32_t node = start_from_a_late_state(cluster, client);
+      ASSERT_GT(cluster.rot_snapshots(node, false, 1), 0u);
+      wait_for(client, [&] { return cluster.seen("group.damaged_snapshot_goes") > 0; });
+      ASSERT_GT(cluster.rot(node, noise(1)), 0u);
+      client.sleep(io::milliseconds(lead_ms));
+      ASSERT_TRUE(client.drop_before(1, kQuietPartition));
+      expect_nothing_kept(cluster, client, node);
+    });
+  }
+}
+
+// A segment goes only when another one follows it. That one had gone as damaged, and the log had nothing more to pack.
+TEST(Scenarios, ASegmentIsDroppedThoughItsSuccessorWasDamaged) {
+  for (int lead_ms = 0; lead_ms < 200 && !HasFailure(); lead_ms += 20) {
+    SCOPED_TRACE("rot " + std::to_string(lead_ms) + " ms before the order");
+    Cluster cluster({.partitions = 2, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      client.sleep(io::seconds(5));
+      ASSERT_TRUE(client.append({.data = noise(1)}, kQuietPartition).has_value());
+      save_everywhere(cluster, client);
+      ASSERT_TRUE(client.transfer(cluster.follower(1, kQuietPartition), kQuietPartition));
+      save_everywhere(cluster, client);
+      for (const std::uint32_t node : {1, 2}) ASSERT_GT(cluster.rot_segments(node, true, 1), 0u);
+      client.sleep(io::milliseconds(lead_ms));
+      ASSERT_TRUE(client.drop_before(1, kQuietPartition));
+      for (const std::uint32_t node : {1, 2}) expect_nothing_kept(cluster, client, node);
+    });
+  }
 }
 
 }  // namespace

@@ -63,6 +63,20 @@ inline std::string noise(std::uint64_t seed, std::size_t bytes = 300) {
   for (std::size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(io::keyed_hash(seed, {i}) & 0xff);
   return text;
 }
+// Until the logs of the first so many nodes begin behind a snapshot; how many transactions that took.
+inline std::uint64_t commit_until_compacted(Cluster& cluster, Client& client, std::uint32_t nodes) {
+  std::uint64_t count = 0;
+  for (std::uint32_t node = 1; node <= nodes; ++node) {
+    while (cluster.log_begins(node) < 4 && count < 2000) commit(client, noise(count++));
+  }
+  return count;
+}
+// Of a cluster of three, when all have heard of what is committed.
+inline void save_everywhere(Cluster& cluster, Client& client) {
+  client.sleep(io::seconds(1));
+  for (std::uint32_t node = 1; node <= 3; ++node) cluster.save(node);
+  client.sleep(io::seconds(1));
+}
 // Every node has applied what is committed.
 inline void expect_agreement(Cluster& cluster, Client& client, std::uint32_t nodes) {
   const auto end = client.high_water(0, kSoon);

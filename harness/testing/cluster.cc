@@ -6,6 +6,7 @@
 
 #include "harness/disk/provision.h"
 #include "harness/simulation/simulated_cluster.h"
+#include "harness/simulation/stopping.h"
 #include "harness/simulation/workloads/insistent_caller.h"
 #include "io/wire/codec.h"
 #include "node/client/reader.h"
@@ -94,11 +95,6 @@ bool holds(const sim::Disk& disk, const sim::DiskSector& sector, std::string_vie
   return disk.durable_page(sector).text().find(bytes) != std::string_view::npos;
 }
 
-bool is_snapshot(const std::string& file) {
-  const auto name = segments::name_from(file);
-  return name && name->kind == segments::FileKind::snapshot;
-}
-
 void rot_sector(sim::Disk& disk, const sim::DiskSector& sector) { disk.rot(sector); }
 
 sim::FaultKind kind_of(DiskError error) {
@@ -112,13 +108,15 @@ sim::FaultKind kind_of(DiskError error) {
 
 }  // namespace
 
-struct Cluster::World {
+struct Cluster::World final : node::StepObserver {
   explicit World(const ClusterOptions& wanted)
       : options(wanted),
         voters(voters_of(wanted.nodes + wanted.joining)),
         cluster({.seed = wanted.seed}, voters_of(wanted.nodes),
                 {.partitions = kPartitionsMax, .lock_keys_max = log::LogOptions{}.lock_keys_max},
-                [this](std::string_view mark) { ++seen[std::string(mark)]; }) {}
+                [this](std::string_view mark) { ++seen[std::string(mark)]; }) {
+    cluster.add_step_observer(this);
+  }
 
   static std::vector<NodeId> voters_of(std::uint32_t nodes) {
     REEL_CHECK(nodes >= 1 && nodes <= 7);
@@ -148,14 +146,14 @@ struct Cluster::World {
     return driver == nullptr ? nullptr : driver->node().group(group_of(partition));
   }
 
-  // What a session is opened with that is drawn now, or it could be one that was dropped.
-  Index session_index(std::uint32_t partition) const {
-    Index most;
-    for (const NodeId node : voters) {
-      if (const node::Group* group = group_at(node.value, partition))
-        most = std::max(most, group->state().session_index());
+  void on_step(const node::Node& node, const io::Now&, const node::Event&,
+               const node::Effects& effects) override {
+    for (const node::Note& note : effects.notes) {
+      const auto* applied = std::get_if<node::NoteApplied>(&note);
+      if (applied == nullptr) continue;
+      Index& most = session_indexes[applied->group];
+      most = std::max(most, node.group(applied->group)->state().session_index());
     }
-    return most;
   }
 
   void for_each_peer_link(const std::function<void(sim::LinkFaults&)>& change) {
@@ -171,14 +169,40 @@ struct Cluster::World {
     faults.cut_kind = sim::FaultKind::net_isolate;
   }
 
+  void deny(NodeId node, segments::FileKind kind, bool is_denied) {
+    denied.erase({node, kind});
+    if (is_denied) denied.insert({node, kind});
+    world.tap_disks([this](NodeId whose, const io::DiskRequest& request) {
+      const auto name = request.verb == io::DiskVerb::open ? segments::name_from(request.name) : std::nullopt;
+      const bool fails = name && denied.contains({whose, name->kind});
+      return fails ? sim::RequestFault{.fails = sim::FaultKind::disk_denied} : sim::RequestFault{};
+    });
+  }
+
   template <class Wanted, class Damage>
   std::size_t damage(std::uint32_t node, Wanted wanted, Damage apply) {
     sim::Disk& disk = world.disk(NodeId(node));
     std::vector<sim::DiskSector> sectors = disk.settled_sectors();
     std::erase_if(sectors, [&wanted](const sim::DiskSector& sector) { return !wanted(sector); });
     for (const sim::DiskSector& sector : sectors) apply(disk, sector);
-    if (!sectors.empty()) damaged.insert(NodeId(node));
     return sectors.size();
+  }
+
+  std::size_t rot_files(std::uint32_t node, segments::FileKind kind, bool entirely, std::size_t newest,
+                        std::size_t spared) {
+    const sim::Disk& disk = world.disk(NodeId(node));
+    std::vector<std::string> names;  // in order of what they cover, within a partition
+    for (const io::FileEntry& file : disk.files()) {
+      const auto name = segments::name_from(file.name);
+      if (name && name->kind == kind) names.push_back(file.name);
+    }
+    if (names.size() > newest) names.erase(names.begin(), names.end() - static_cast<std::ptrdiff_t>(newest));
+    names.resize(names.size() - std::min(spared, names.size()));
+    const auto wanted = [&](const sim::DiskSector& sector) {
+      const bool seal = sector.page == 0 || sector.page + 1 == disk.durable_pages(sector.file);
+      return std::ranges::find(names, sector.file) != names.end() && (entirely || !seal);
+    };
+    return damage(node, wanted, rot_sector);
   }
 
   ClusterOptions options;
@@ -186,9 +210,10 @@ struct Cluster::World {
   harness::SimulatedCluster cluster;
   sim::World& world = cluster.world();
   harness::Oracles& oracles = cluster.oracles();
-  std::set<NodeId> damaged;  // their disks, by the test: they may stop
-  std::set<NodeId> denied;   // their snapshots
+  std::set<std::pair<NodeId, segments::FileKind>> denied;
   std::map<NodeId, std::string> stopped;
+  // What a session is opened with that is drawn now, or it could be one that was dropped. Whoever knows that may be down.
+  std::map<GroupId, Index> session_indexes;
   std::uint64_t clients = 0;
   std::uint64_t running = 0;  // programs that have not ended
   std::uint32_t requests_to_lose = 0;
@@ -219,7 +244,10 @@ struct Client::Inside {
       const std::uint64_t high = decisions.bits(key(Place::session, id.value, std::uint64_t{partition} * 2));
       const std::uint64_t low =
           decisions.bits(key(Place::session, id.value, std::uint64_t{partition} * 2 + 1));
-      found = sessions.emplace(partition, Session{{high, low}, owner.session_index(partition), {}, {}}).first;
+      found =
+          sessions
+              .emplace(partition, Session{{high, low}, owner.session_indexes[group_of(partition)], {}, {}})
+              .first;
     }
     return found->second;
   }
@@ -426,7 +454,7 @@ Cluster::Cluster(const ClusterOptions& options) : world_(std::make_unique<World>
     };
     node.halted = [&world, id](const node::Stop& stop) {
       world.stopped[id] = stop.why;
-      if (world.damaged.contains(id)) return;
+      if (harness::explains(world.world.disk(id), harness::verdict_of_stop(stop.why))) return;
       world.oracles.complain("node-halted", "node " + std::to_string(id.value) + " stopped: " + stop.why);
     };
     world.cluster.add_node(node);
@@ -579,7 +607,6 @@ void Cluster::copy_disk(std::uint32_t node) { world_->world.disk(NodeId(node)).k
 void Cluster::restore_disk(std::uint32_t node) {
   if (world_->world.running(NodeId(node))) crash(node, true);
   world_->world.disk(NodeId(node)).restore_image();
-  world_->damaged.insert(NodeId(node));
   world_->oracles.forgot(NodeId(node));
 }
 
@@ -591,7 +618,7 @@ void Cluster::restore_file(std::uint32_t node, const std::string& name) {
   const auto content = old.durable(name);
   REEL_CHECK(content.has_value());
   disk.install(name, *content);
-  world_->damaged.insert(NodeId(node));
+  disk.fired(sim::FaultKind::disk_lying_sync);
   world_->oracles.forgot(NodeId(node));
 }
 
@@ -669,11 +696,10 @@ void Cluster::slow_disk(std::uint32_t node, std::int64_t factor) {
 }
 
 void Cluster::fill_disk(std::uint32_t node, bool full, DiskFull refuses) {
-  sim::DiskFaults faults;
+  sim::DiskFaults faults = world_->world.disk(NodeId(node)).faults();
   faults.full = full;
   faults.full_at_write = refuses == DiskFull::writes;
   faults.full_at_sync = refuses == DiskFull::syncs;
-  if (refuses != DiskFull::nothing_else) world_->damaged.insert(NodeId(node));
   world_->world.disk(NodeId(node)).set_faults(faults);
 }
 
@@ -684,9 +710,8 @@ void Cluster::limit_disk(std::uint32_t node, std::uint64_t bytes) {
 }
 
 void Cluster::protect_disk(std::uint32_t node, bool read_only) {
-  sim::DiskFaults faults;
+  sim::DiskFaults faults = world_->world.disk(NodeId(node)).faults();
   faults.read_only = read_only;
-  world_->damaged.insert(NodeId(node));
   world_->world.disk(NodeId(node)).set_faults(faults);
 }
 
@@ -698,29 +723,19 @@ std::size_t Cluster::rot(std::uint32_t node, std::string_view bytes) {
 
 std::size_t Cluster::rot_snapshots(std::uint32_t node, bool entirely, std::size_t newest,
                                    std::size_t spared) {
-  const sim::Disk& disk = world_->world.disk(NodeId(node));
-  std::vector<std::string> names;  // in order of what they cover, within a partition
-  for (const io::FileEntry& file : disk.files()) {
-    if (is_snapshot(file.name)) names.push_back(file.name);
-  }
-  if (names.size() > newest) names.erase(names.begin(), names.end() - static_cast<std::ptrdiff_t>(newest));
-  names.resize(names.size() - std::min(spared, names.size()));
-  const auto wanted = [&](const sim::DiskSector& sector) {
-    const bool seal = sector.page == 0 || sector.page + 1 == disk.durable_pages(sector.file);
-    return std::ranges::find(names, sector.file) != names.end() && (entirely || !seal);
-  };
-  return world_->damage(node, wanted, rot_sector);
+  return world_->rot_files(node, segments::FileKind::snapshot, entirely, newest, spared);
+}
+
+std::size_t Cluster::rot_segments(std::uint32_t node, bool entirely, std::size_t newest, std::size_t spared) {
+  return world_->rot_files(node, segments::FileKind::segment, entirely, newest, spared);
 }
 
 void Cluster::deny_snapshots(std::uint32_t node, bool denied) {
-  world_->damaged.insert(NodeId(node));
-  world_->denied.erase(NodeId(node));
-  if (denied) world_->denied.insert(NodeId(node));
-  world_->world.tap_disks([&nodes = world_->denied](NodeId whose, const io::DiskRequest& request) {
-    const bool fails =
-        request.verb == io::DiskVerb::open && nodes.contains(whose) && is_snapshot(request.name);
-    return fails ? sim::RequestFault{.fails = sim::FaultKind::disk_eio, .again = true} : sim::RequestFault{};
-  });
+  world_->deny(NodeId(node), segments::FileKind::snapshot, denied);
+}
+
+void Cluster::deny_segments(std::uint32_t node, bool denied) {
+  world_->deny(NodeId(node), segments::FileKind::segment, denied);
 }
 
 std::size_t Cluster::mistake(std::uint32_t node, std::string_view bytes, DiskMistake mistake) {
@@ -740,7 +755,6 @@ std::size_t Cluster::mistake(std::uint32_t node, std::string_view bytes, DiskMis
 }
 
 void Cluster::fail_disk_once(std::uint32_t node, DiskError error) {
-  world_->damaged.insert(NodeId(node));
   world_->world.disk(NodeId(node)).fail_next(kind_of(error));
 }
 

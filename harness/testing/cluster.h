@@ -82,6 +82,7 @@ struct Read {
   std::uint64_t time = 0;
   std::uint32_t header = 0;
   std::string data{};
+  bool operator==(const Read&) const = default;
 };
 
 // What a state machine says, as it is after all transactions before `applied`.
@@ -242,8 +243,13 @@ class Cluster {
   // cannot even tell what they were. The very newest may be `spared`.
   std::size_t rot_snapshots(std::uint32_t node, bool entirely, std::size_t newest = SIZE_MAX,
                             std::size_t spared = 0);
+  // The same in its history.
+  std::size_t rot_segments(std::uint32_t node, bool entirely, std::size_t newest = SIZE_MAX,
+                           std::size_t spared = 0);
   // The states that it has saved are whole, and cannot be opened, as if they had another owner.
   void deny_snapshots(std::uint32_t node, bool denied = true);
+  // The same of its history.
+  void deny_segments(std::uint32_t node, bool denied = true);
   // Its disk makes this mistake with every sector that holds these bytes and is durable, or with the next read of one of them.
   std::size_t mistake(std::uint32_t node, std::string_view bytes, DiskMistake mistake);
   // The next operation of its disk that can fail so does.

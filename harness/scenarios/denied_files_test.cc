@@ -1,0 +1,193 @@
+// Files that are whole and cannot be opened, as if they had another owner. The cause may be the same on all nodes, and passes.
+#include <gtest/gtest.h>
+
+#include "harness/scenarios/script.h"
+
+namespace reel::testing {
+namespace {
+
+using Deny = void (Cluster::*)(std::uint32_t node, bool denied);
+
+void deny_everywhere(Cluster& cluster, Deny deny, bool denied) {
+  for (std::uint32_t node = 1; node <= 3; ++node) (cluster.*deny)(node, denied);
+}
+
+// Two transactions, from `first` on, and a state behind each: so the node's log begins behind the first one.
+void commit_and_save_at(Cluster& cluster, Client& client, std::uint32_t node, std::uint64_t first) {
+  for (const std::uint64_t id : {first, first + 1}) {
+    commit(client, noise(id));
+    wait_for(client, [&] { return cluster.applied(node) > id; });
+    cluster.save(node);
+    client.sleep(io::milliseconds(100));
+  }
+}
+
+// For one start no node could open its saved states. Each removed them, to fetch another one's.
+TEST(Scenarios, StatesThatNobodyCanReadStay) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint64_t count = commit_until_compacted(cluster, client, 3);
+      deny_everywhere(cluster, &Cluster::deny_snapshots, true);
+      cluster.power_loss();
+      client.sleep(kSoon);
+      ASSERT_EQ(cluster.seen("group.no_snapshot_can_be_read"), 3u);
+      for (std::uint32_t node = 1; node <= 3; ++node) EXPECT_GT(cluster.damaged(node), 0u);
+      deny_everywhere(cluster, &Cluster::deny_snapshots, false);
+      cluster.crash(1);  // one is enough
+      cluster.restart(1);
+      commit(client, "last");
+      expect_agreement(cluster, client, 3);
+      EXPECT_EQ(log_of(client).size(), count + 1);
+    });
+  });
+}
+
+// When the files had their owner back, the nodes went on asking each other for a state until somebody started one of them again.
+TEST(Scenarios, StatesThatCanBeOpenedAgainServe) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint64_t count = commit_until_compacted(cluster, client, 3);
+      deny_everywhere(cluster, &Cluster::deny_snapshots, true);
+      cluster.power_loss();
+      client.sleep(kSoon);
+      deny_everywhere(cluster, &Cluster::deny_snapshots, false);
+      ASSERT_NO_FATAL_FAILURE(commit(client, "last"));
+      expect_agreement(cluster, client, 3);
+      EXPECT_EQ(log_of(client).size(), count + 1);
+    });
+  });
+}
+
+// Likewise for history, whether the start had found out, or whoever read it later.
+TEST(Scenarios, HistoryThatCanBeOpenedAgainServes) {
+  for (const bool at_the_start : {true, false}) {
+    for_seeds([at_the_start](std::uint64_t seed) {
+      Cluster cluster({.seed = seed, .segment_bytes = 8192});
+      expect_run(cluster, [&](Client& client) {
+        for (std::uint64_t i = 0; i < 200; ++i) commit(client, noise(i));
+        if (at_the_start) deny_everywhere(cluster, &Cluster::deny_segments, true);
+        cluster.power_loss();
+        client.sleep(io::milliseconds(20));
+        deny_everywhere(cluster, &Cluster::deny_segments, true);
+        ASSERT_FALSE(client.read(100, 0, kSoon).has_value());
+        deny_everywhere(cluster, &Cluster::deny_segments, false);
+        client.sleep(io::seconds(20));
+        for (std::uint32_t node = 1; node <= 3; ++node) EXPECT_EQ(cluster.damaged(node), 0u);
+        const auto found = client.read(100, 0, kSoon);
+        ASSERT_TRUE(found && !found->empty());
+        EXPECT_EQ(found->front().data, noise(100));
+      });
+    });
+  }
+}
+
+// A node removed its own states when the first block of another one's came. That was never whole, and its sender never came back.
+TEST(Scenarios, AStateStaysUntilItsSuccessorIsWhole) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint64_t count = commit_until_compacted(cluster, client, 3);
+      for (const std::uint32_t node : {1, 2}) {
+        cluster.deny_snapshots(node);
+        cluster.fill_disk(node);
+        cluster.crash(node);
+        cluster.restart(node);
+      }
+      client.sleep(kSoon);
+      ASSERT_GT(cluster.seen("group.brings_a_snapshot"), 1u);
+      cluster.crash(3);
+      for (const std::uint32_t node : {1, 2}) {
+        cluster.deny_snapshots(node, false);
+        cluster.fill_disk(node, false);
+      }
+      ASSERT_NO_FATAL_FAILURE(commit(client, "last"));
+      expect_agreement(cluster, client, 2);
+      EXPECT_EQ(log_of(client).size(), count + 1);
+    });
+  });
+}
+
+// The state that its log began behind was damaged. The later one was of an entry that it did not know to be committed, and nobody could
+// tell it so without that state.
+TEST(Scenarios, AStateBeyondTheKnownCommitServesWhenItCanBeOpenedAgain) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      cluster.crash(3);
+      commit_and_save_at(cluster, client, 1, 0);
+      for (const std::uint32_t node : {1, 2}) cluster.crash(node);
+      ASSERT_GT(cluster.rot_snapshots(1, true, SIZE_MAX, 1), 0u);
+      cluster.deny_snapshots(1);
+      for (const std::uint32_t node : {1, 3}) cluster.restart(node);
+      client.sleep(kSoon);
+      cluster.deny_snapshots(1, false);
+      commit(client, "last");
+    });
+  });
+}
+
+// Nodes 1 and 2 have transaction 2, the one in its history and the other in its log. Nobody can open a segment.
+void leave_a_copy_in_a_log(Cluster& cluster, Client& client) {
+  for (std::uint64_t i = 0; i < 2; ++i) {
+    commit(client, noise(i));
+    save_everywhere(cluster, client);
+  }
+  cluster.crash(3);
+  deny_everywhere(cluster, &Cluster::deny_segments, true);
+  commit_and_save_at(cluster, client, 1, 2);
+  cluster.crash(2);
+}
+
+void expect_the_copy_to_serve(Cluster& cluster, Client& client) {
+  cluster.crash(1);
+  cluster.deny_snapshots(2, false);
+  deny_everywhere(cluster, &Cluster::deny_segments, false);
+  cluster.restart(3);
+  client.sleep(io::seconds(20));
+  const auto found = client.read(2, 0, kSoon);
+  ASSERT_TRUE(found && !found->empty());
+  EXPECT_EQ(found->front().data, noise(2));
+}
+
+// A node could open nothing, and took a later state from one whose history could not be opened either. With that its log went.
+TEST(Scenarios, ALogStaysWhileNothingTellsWhereItBegins) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      leave_a_copy_in_a_log(cluster, client);
+      cluster.deny_snapshots(2);
+      cluster.restart(2);
+      client.sleep(io::seconds(20));
+      EXPECT_TRUE(cluster.disk_status(2).contains("cannot be opened")) << cluster.disk_status(2);
+      expect_the_copy_to_serve(cluster, client);
+    });
+  });
+}
+
+// Likewise for one that has its state and falls behind, when the snapshot that its log begins behind has gone as damaged.
+TEST(Scenarios, ALogIsPackedThoughTheSegmentsBeforeItCannotBeOpened) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      leave_a_copy_in_a_log(cluster, client);
+      cluster.crash(1);  // its files were open
+      for (const std::uint32_t node : {1, 2}) cluster.restart(node);
+      client.sleep(io::seconds(1));
+      ASSERT_GT(cluster.rot_snapshots(2, false, SIZE_MAX, 1), 0u);
+      wait_for(client, [&] { return cluster.seen("group.damaged_snapshot_goes") > 0; });
+      cluster.restart(3);
+      expect_agreement(cluster, client, 3);
+      cluster.isolate(2);
+      commit_and_save_at(cluster, client, 1, 4);
+      commit_and_save_at(cluster, client, 3, 6);
+      cluster.heal();
+      client.sleep(io::seconds(20));
+      expect_the_copy_to_serve(cluster, client);
+    });
+  });
+}
+
+}  // namespace
+}  // namespace reel::testing
