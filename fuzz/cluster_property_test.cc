@@ -216,8 +216,6 @@ struct Verb {
 };
 constexpr bool kDamages = true;
 
-// The first ones are of every case.
-constexpr std::size_t kEverydayVerbs = 4;
 constexpr auto kVerbs = std::to_array<Verb>({
     {"append", [](auto& op, auto) { op.append(0, kAttempt); }},
     {"save", [](auto& op, auto node) { op.cluster.save(node); }},
@@ -315,20 +313,31 @@ rc::Gen<Value> at_any_size(rc::Gen<Value> generator) {
   return rc::gen::resize(rc::kNominalSize, std::move(generator));
 }
 
+using Verbs = std::vector<std::string_view>;
+
+// Half of them are everyday ones.
+rc::Gen<std::vector<Step>> steps_of(const Verbs& verbs, const rc::Gen<std::uint32_t>& node) {
+  const auto everyday =
+      rc::gen::elementOf(Verbs{"append", "save", "save", "hand_over", "restart", "restart"});
+  return rc::gen::container<std::vector<Step>>(at_any_size(
+      rc::gen::build<Step>(rc::gen::set(&Step::verb, rc::gen::oneOf(everyday, rc::gen::elementOf(verbs))),
+                           rc::gen::set(&Step::node, node),
+                           rc::gen::set(&Step::pause_ms, rc::gen::element(100, 0, 1, 10, 1000, 3000)))));
+}
+
 // Swarm testing (Groce et al., ISSTA 2012): a case has few kinds of steps, and so has them several times.
 rc::Gen<std::vector<Step>> any_steps(std::uint32_t nodes) {
-  const auto is_borne = [nodes](std::size_t verb) { return nodes >= kVerbs.at(verb).nodes_min; };
-  const auto rare = rc::gen::suchThat(rc::gen::inRange(kEverydayVerbs, kVerbs.size()), is_borne);
-  const auto few = rc::gen::noShrink(at_any_size(rc::gen::container<std::vector<std::size_t>>(8, rare)));
-  return rc::gen::mapcat(few, [nodes](const std::vector<std::size_t>& verbs) {
-    const auto everyday = rc::gen::inRange<std::size_t>(0, kEverydayVerbs);
-    return rc::gen::container<std::vector<Step>>(at_any_size(rc::gen::build<Step>(
-        rc::gen::set(&Step::verb, rc::gen::map(rc::gen::oneOf(everyday, rc::gen::elementOf(verbs)),
-                                               [](std::size_t verb) { return kVerbs.at(verb).name; })),
-        rc::gen::set(&Step::node,
-                     rc::gen::oneOf(rc::gen::element(kFrail, kAll), rc::gen::inRange(1u, nodes + 1))),
-        rc::gen::set(&Step::pause_ms, rc::gen::element(100, 0, 1, 10, 1000, 3000)))));
-  });
+  Verbs borne;
+  for (const Verb& verb : kVerbs) {
+    if (nodes >= verb.nodes_min) borne.push_back(verb.name);
+  }
+  const auto few = rc::gen::noShrink(rc::gen::container<Verbs>(8, rc::gen::elementOf(borne)));
+  const auto node = rc::gen::oneOf(rc::gen::element(kFrail, kAll), rc::gen::inRange(1u, nodes + 1));
+  return rc::gen::mapcat(few, [node](const Verbs& verbs) { return steps_of(verbs, node); });
+}
+
+std::uint64_t pick_seed() {
+  return *rc::gen::noShrink(at_any_size(rc::gen::inRange<std::uint64_t>(1, 1000))).as("seed");
 }
 
 bool pick(const char* name) { return *at_any_size(rc::gen::arbitrary<bool>()).as(name); }
@@ -345,7 +354,7 @@ struct Case {
 
 Case pick_case() {
   Case picked;
-  picked.seed = *rc::gen::noShrink(at_any_size(rc::gen::inRange<std::uint64_t>(1, 1000))).as("seed");
+  picked.seed = pick_seed();
   picked.nodes = *rc::gen::element(3u, 3u, 3u, 1u, 2u, 4u).as("nodes");
   picked.made_later = pick("made_later");
   picked.no_cache = pick("no_cache");
@@ -434,12 +443,26 @@ TEST(ClusterProperty, CasesThatOnceFailedPass) {
   for (const Case& one : kCases) EXPECT_EQ(play(one), "") << "seed " << one.seed;
 }
 
+void check(const Case& one) {
+  const std::optional<std::string> wrong = play(one);
+  RC_PRE(wrong.has_value());
+  if (!wrong->empty()) RC_FAIL(*wrong);
+}
+
 // A node could wait for an entry that never comes: and stay behind, or damaged, or keep what was dropped.
 TEST(ClusterProperty, AQuietPartitionIsWholeAgainWhenAllIsMended) {
-  check_property({.cases = 400, .size_max = 48}, [] {
-    const std::optional<std::string> wrong = play(pick_case());
-    RC_PRE(wrong.has_value());
-    if (!wrong->empty()) RC_FAIL(*wrong);
+  check_property({.cases = 400, .size_max = 48}, [] { check(pick_case()); });
+}
+
+// The last of these needs replicas that have cut their history in different places, and little else: among all steps that is rare.
+TEST(ClusterProperty, DroppedHistoryGoesWhereverItWasCut) {
+  check_property({.cases = 400, .size_max = 24}, [] {
+    const Verbs verbs{"save",    "restart", "fill_segment", "drop_all",        "drop_half",
+                      "cut_off", "mend",    "rot_data",     "ruin_last_state", "ruin_last_segment"};
+    Case one{.seed = pick_seed(),
+             .steps = *steps_of(verbs, rc::gen::element(kFrail, kFrail, 2u, 3u)).as("steps after an append")};
+    one.steps.insert(one.steps.begin(), Step{"append"});
+    check(one);
   });
 }
 
