@@ -439,10 +439,15 @@ bool Group::may_reopen(const Context& context) {
 void Group::turn_to_own_files(Context& context) {
   if ((catch_up_ && catch_up_->has_begun()) || !may_reopen(context)) return;
   const std::vector<segments::FileName> useless = useless_snapshots(context.archive, id_);
+  const Index reached =
+      std::max(core_.base().index, context.archive.end(id_).value_or(segments::Position{}).entry.index);
+  const bool may_open_more = context.archive.has_unopened(id_, segments::FileKind::snapshot) ||
+                             context.archive.has_unopened(id_, segments::FileKind::segment);
   for (const segments::Summary& own : context.archive.files(id_, segments::FileKind::snapshot)) {
     const EntryId last = own.end.entry;
     if (!holds(last) || last.index > core_.durable_index() || std::ranges::count(useless, own.name()) > 0)
       continue;
+    if (last.index > reached && may_open_more) break;  // the log would go, and is not packed
     note(NoteMark{"group.returns_to_its_own_snapshot"}, context);
     catch_up_.emplace(context.stamp, id_, options_.compactor, last.index, own.end, own);
     return install(context);
@@ -586,6 +591,10 @@ void Group::catch_up(Context& context) {
   if (ask_at_ > context.now.monotonic) return;
   const auto question = catch_up_->question();
   if (!question) return;
+  // The log was faster, and perhaps nobody has that state. During a catch-up none is saved here, and now one is wanted.
+  const bool is_needless = !catch_up_->has_begun() && compactor_ && question->index <= state_.applied() &&
+                           !core_.is_damaged_up_to(question->index);
+  if (is_needless && saves_anew_) return end_catch_up(context);
   if (std::exchange(asked_, true)) {  // no answer: somebody else may know, or only who has begun it
     const NodeId source = catch_up_->source();
     catch_up_from_ = source == NodeId() || source == catch_up_from_ ? whom_to_ask() : source;

@@ -119,7 +119,9 @@ void Group::look_for_damage(Context& context) {
 
 // What precedes the first transaction nobody needs, so whoever came by a snapshot has not fetched it: it was asked for in vain.
 bool Group::is_empty_and_gone(const segments::Damage& damage, const Context& context) const {
-  if (damage.file.index > mend_behind_.entry || damage.last == Index()) return false;
+  if (damage.file.index > mend_behind_.entry) return false;
+  if (damage.last == Index())
+    return context.archive.broken(damage.file) && compactor_->written().next_id == TxnId();
   const auto next = context.archive.next_file(damage.file);
   return next && next->group == id_ && next->kind == segments::FileKind::segment &&
          next->begin.next_id == TxnId();

@@ -211,9 +211,9 @@ void Node::continue_boot(const io::Now& now, Effects& out) {
   balance_.emplace(stamp_.node, options_.balance_interval);
 }
 
-// The log begins behind the snapshot that the manifest speaks of, or, if that is gone, behind the newest one that is of this log.
-// Without either the state comes from another node, and the manifest knows the entry before the log; one of an earlier version
-// does not, but a segment may.
+// The log begins behind the snapshot that the manifest speaks of, or, if that is gone, behind the newest one that is of this log
+// and that history reaches: one that was brought may be ahead of it, and the log have the last copy of what lies between. Without either
+// the manifest knows the entry before the log; one of an earlier version does not, but a segment may.
 // States that are newer than the log are of no use: whoever installed them was cut short, and begins again.
 void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log, Effects& out) {
   raft::Recovered state;
@@ -230,7 +230,11 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
   };
   if (group.first > Index(1)) {
     auto front = std::find_if(snapshots.begin(), snapshots.end(), is_front);
-    if (front == snapshots.end()) front = std::find_if(snapshots.begin(), snapshots.end(), is_of_the_log);
+    const Index packed = archive_->end(group.group).value_or(segments::Position{}).entry.index;
+    const auto spares_the_log = [&](const segments::Summary& one) {
+      return is_of_the_log(one) && (one.end.entry.index <= packed || group.base_term == Term());
+    };
+    if (front == snapshots.end()) front = std::find_if(snapshots.begin(), snapshots.end(), spares_the_log);
     if (front != snapshots.end()) {
       state.base = front->end.entry;
       state.configuration = decode_configuration_at(front->configuration).value();

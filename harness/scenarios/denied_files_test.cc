@@ -166,7 +166,27 @@ TEST(Scenarios, ALogStaysWhileNothingTellsWhereItBegins) {
   });
 }
 
-// Likewise for one that has its state and falls behind, when the snapshot that its log begins behind has gone as damaged.
+// A state had come, and its history had not, when the node died. At the start its own could not be read, and the log began behind that one.
+TEST(Scenarios, ALogDoesNotBeginBehindAStateThatHistoryDoesNotReach) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      leave_a_copy_in_a_log(cluster, client);
+      cluster.deny_segments(2, false);
+      cluster.deny_snapshots(2);
+      cluster.restart(2);
+      wait_for(client, [&] { return cluster.seen("group.brings_history") > 0; }, io::microseconds(20));
+      for (const std::uint32_t node : {1, 2}) cluster.crash(node);
+      cluster.deny_snapshots(2, false);
+      ASSERT_GT(cluster.rot_snapshots(2, true, SIZE_MAX, 1), 0u);
+      cluster.restart(2);
+      expect_the_copy_to_serve(cluster, client);
+    });
+  });
+}
+
+// A node with its state fell behind, when the snapshot that its log began behind had gone as damaged. It wanted history from the start,
+// got none, and gave up its log.
 TEST(Scenarios, ALogIsPackedThoughTheSegmentsBeforeItCannotBeOpened) {
   for_seeds([](std::uint64_t seed) {
     Cluster cluster({.seed = seed, .segment_bytes = 8192});
