@@ -63,15 +63,19 @@ bool CatchUp::take(NodeId from, const ArchiveReply& reply, DiskQueue& out) {
   return true;
 }
 
+void CatchUp::give_up(DiskQueue& out) {
+  REEL_ASSERT(step_ == Step::history);
+  step_ = segment_ ? Step::giving_up : Step::failed;
+  if (segment_) segment_->give_up("the history up to the snapshot is not to be had now", out);
+}
+
 bool CatchUp::take_answer(const ArchiveReply& reply, DiskQueue& out) {
   if (reply.snapshot) return take_snapshot(reply, out);
   if (reply.blocks.empty() && segment_ && segment_bytes_ > 0) {  // that was all there is
     step_ = Step::sealing_history;
     segment_->seal(out);
   } else if (reply.blocks.empty()) {
-    // The snapshot is of a node that had more than this one: begin anew with another.
-    step_ = segment_ ? Step::giving_up : Step::failed;
-    if (segment_) segment_->give_up("nobody has the history up to the snapshot", out);
+    give_up(out);  // the snapshot is of a node that had more than this one: begin anew with another
   }
   bool any = false;
   for (const Bytes& block : reply.blocks) {

@@ -49,6 +49,8 @@ class CatchUp {
     with_history_ = false;
     if (step_ == Step::history && !segment_) step_ = Step::whole;
   }
+  // It fails, as soon as a segment that has begun is gone. Requires that the snapshot is whole, and history is not.
+  void give_up(DiskQueue& out);
   bool brings_history() const { return with_history_ && step_ == Step::history; }
   // Whether a file here has the name of the snapshot that is about to come: then that is made as its successor, for Archive::replace(),
   // and no later life goes on with it. Requires !has_begun().

@@ -46,8 +46,8 @@ Compactor::Compactor(const journal::Stamp& stamp, GroupId group, const Compactor
 }
 
 void Compactor::skip_to(const segments::Position& written) {
-  REEL_ASSERT(idle() && written.entry.index >= written_.entry.index);
-  written_ = written;
+  REEL_ASSERT(idle());
+  if (written.entry.index > written_.entry.index) written_ = written;
 }
 
 // After a restart the state may be behind what is written, and after a failure ahead of it.

@@ -87,7 +87,7 @@ class Compactor {
   const segments::Position& written() const { return written_; }
   // The last entry that the trailing state has: begin() takes none before it for the last.
   Index taken() const { return state_.log.applied(); }
-  // Segments came from elsewhere: they end here now. Requires idle().
+  // Segments that it has not made end here; nothing changes unless that is further. Requires idle().
   void skip_to(const segments::Position& written);
 
  private:

@@ -244,7 +244,7 @@ TEST(CatchUp, BringsTheStateAndTheHistoryUpToIt) {
       leader.compact(i == 3);
     }
     CatchUp catch_up(segments::kTestStamp, kGroup, follower.options, Index(shared + 1),
-                     follower.shelf.archive.end(kGroup).value_or(segments::Position{}), std::nullopt);
+                     follower.shelf.archive.reach(kGroup), std::nullopt);
     bring(catch_up, leader.shelf, follower.shelf, 1 + draw(seed, 4, 9));
     ASSERT_TRUE(catch_up.whole());
     expect_history(follower.shelf, leader.entries, Index(1));

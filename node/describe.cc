@@ -290,7 +290,7 @@ void describe_cluster(const cluster::ClusterState& state, std::size_t lines_max,
 }
 
 void describe_history(const Group& group, const segments::Archive& archive, std::string& out) {
-  const segments::Position end = archive.end(group.id()).value_or(segments::Position{});
+  const segments::Position end = archive.reach(group.id());
   if (const segments::Summary* oldest = archive.segment(group.id(), 0)) {
     out += "  history " + span_of(oldest->begin.entry.index.value + 1, end.entry.index.value) +
            ", transactions from " + number(oldest->begin.next_id.value) + " to before " +

@@ -488,6 +488,7 @@ class Group {
   std::uint64_t save_front(const segments::Summary& snapshot, Context& context);
   void advance_front(Context& context);
   void forget_to(Index last, Context& context);
+  bool log_was_faster(Index last) const;
   void catch_up(Context& context);
   bool can_begin_segment(const Context& context) const;
   bool waits_for_name(Index first, Context& context);
@@ -497,7 +498,9 @@ class Group {
   bool rescue_from_log(Context& context);
   void begin_catch_up(Index wanted, NodeId from, Context& context);
   bool lacks_snapshot() const;
+  bool may_need_unopened(const Context& context) const;
   bool waits_for_its_segments(const Context& context) const;
+  bool has_unopened_ahead(const Context& context) const;
   bool may_reopen(const Context& context);
   void turn_to_own_files(Context& context);
   bool holds(EntryId entry) const;

@@ -21,6 +21,7 @@ constexpr std::size_t kAsksMax = 16;
 // Those that no state can be read from. Not for a seal, which has a twin.
 std::vector<segments::FileName> useless_snapshots(const segments::Archive& archive, GroupId group) {
   std::vector<segments::FileName> useless;
+  if (!archive.is_damaged(group)) return useless;
   for (const segments::Damage& damage : archive.damages(group)) {
     if (damage.file.kind == segments::FileKind::snapshot && damage.first != Index())
       useless.push_back(damage.file);
@@ -117,7 +118,7 @@ void Group::begin_states(Context& context) {
       std::make_unique<Compactor>(context.stamp, id_, options_.compactor,
                                   Compactor::Start{state_kind().begin(),
                                                    {Index(), context.manifest.groups().at(id_).configuration},
-                                                   context.archive.end(id_).value_or(segments::Position{}),
+                                                   context.archive.reach(id_),
                                                    0});
 }
 
@@ -177,6 +178,9 @@ bool Group::is_in_the_way(const segments::FileName& snapshot, const Context& con
 }
 
 bool Group::begin_compaction(Context& context) {
+  // History may grow by what is being opened again.
+  if (context.archive.is_busy(id_) && has_unopened_ahead(context)) return false;
+  compactor_->skip_to(context.archive.reach(id_));
   const bool pins = context.pinned == id_;
   const bool all = pins || saves_anew_ || saves_now_;
   const bool enough = has_enough_to_pack();
@@ -198,7 +202,7 @@ bool Group::begin_compaction(Context& context) {
     return false;
   const segments::FileName snapshot{id_, segments::FileKind::snapshot, last};
   const bool replaces = is_in_the_way(snapshot, context);
-  if ((replaces ? context.archive.replacing(id_) : !context.archive.free(snapshot)) ||
+  if ((replaces ? context.archive.is_busy(id_) : !context.archive.free(snapshot)) ||
       !context.archive.free({id_, segments::FileKind::segment, compactor_->written().entry.index + 1})) {
     return false;  // saved already, or on its way out
   }
@@ -350,6 +354,7 @@ void Group::handle(raft::SnapshotNeeded& effect, Context& context) {
     note(NoteMark{"group.compaction_given_up"}, context);
     compactor_->give_up(context.out.disk);
   }
+  if (may_need_unopened(context)) return note(NoteMark{"group.waits_for_its_segments"}, context);
   if (compactor_->idle()) begin_catch_up(effect.last.index, effect.from, context);
 }
 
@@ -388,10 +393,10 @@ bool Group::is_before_low_water(Index entry, const Context& context) const {
 void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
   if (context.now.monotonic < catch_up_again_at_) return;
   if (mender_ && !mender_->written()) mender_->give_up(context.out.disk);
-  if (catch_up_ || mender_ || context.archive.replacing(id_)) return;
+  if (catch_up_ || mender_ || context.archive.is_busy(id_)) return;
   note(NoteMark{"group.needs_a_snapshot"}, context);
   std::optional<segments::Summary> here;
-  segments::Position history = context.archive.end(id_).value_or(segments::Position{});
+  segments::Position history = context.archive.reach(id_);
   for (const segments::Summary& snapshot : usable_snapshots(context)) {
     if (snapshot.end.entry.index >= wanted) here = snapshot;
     // What was missing before the log already is left to the mender: the log is to be reached.
@@ -418,16 +423,27 @@ bool Group::lacks_snapshot() const {
   return !compactor_ && !reader_ && !(catch_up_ && catch_up_->has_snapshot());
 }
 
-// Nothing else here tells where the log begins among the transactions, and without that none of it can be packed: a later state would
+// A segment that cannot be opened may have the last copy of what the log cannot read. A catch-up would take its name, and not try it again.
+bool Group::may_need_unopened(const Context& context) const {
+  return !core_.faults().empty() && context.archive.has_unopened(id_, segments::FileKind::segment);
+}
+
+// Or nothing else here tells where the log begins among the transactions, and without that none of it can be packed: a later state would
 // take the place of what may be the last copy.
 bool Group::waits_for_its_segments(const Context& context) const {
   return lacks_snapshot() && context.archive.has_unopened(id_, segments::FileKind::segment) &&
-         context.archive.end(id_).value_or(segments::Position{}).entry.index < core_.base().index;
+         (may_need_unopened(context) || context.archive.reach(id_).entry.index < core_.base().index);
+}
+
+// Of what is yet to be packed here, an earlier life has made a segment that cannot be opened.
+bool Group::has_unopened_ahead(const Context& context) const {
+  return context.archive.has_unopened(id_, segments::FileKind::segment,
+                                      compactor_->written().entry.index + 1);
 }
 
 // Once in a while. The pause begins when the last try has ended: of many files that takes long, and nothing is mended meanwhile.
 bool Group::may_reopen(const Context& context) {
-  if (context.archive.replacing(id_)) return false;
+  if (context.archive.is_busy(id_)) return false;
   if (reopen_at_ == io::kNever) reopen_at_ = context.now.monotonic + options_.election_timeout * kReopenPause;
   if (context.now.monotonic < reopen_at_) return false;
   reopen_at_ = io::kNever;
@@ -439,8 +455,7 @@ bool Group::may_reopen(const Context& context) {
 void Group::turn_to_own_files(Context& context) {
   if ((catch_up_ && catch_up_->has_begun()) || !may_reopen(context)) return;
   const std::vector<segments::FileName> useless = useless_snapshots(context.archive, id_);
-  const Index reached =
-      std::max(core_.base().index, context.archive.end(id_).value_or(segments::Position{}).entry.index);
+  const Index reached = std::max(core_.base().index, context.archive.reach(id_).entry.index);
   const bool may_open_more = context.archive.has_unopened(id_, segments::FileKind::snapshot) ||
                              context.archive.has_unopened(id_, segments::FileKind::segment);
   for (const segments::Summary& own : context.archive.files(id_, segments::FileKind::snapshot)) {
@@ -476,7 +491,7 @@ bool Group::make_way_for_snapshot(Index last, Context& context) {
     if (name.index < core_.base().index || !archive.is_unopened(name)) archive.remove(name, context.out.disk);
   }
   catch_up_->set_replaces(!archive.free({id_, segments::FileKind::snapshot, last}));
-  return !archive.replacing(id_);
+  return !archive.is_busy(id_);
 }
 
 // After a catch-up that has failed.
@@ -531,6 +546,11 @@ bool Group::can_begin_segment(const Context& context) const {
 // since a disk that does not let go of it must not keep the state from coming.
 bool Group::waits_for_name(Index first, Context& context) {
   const segments::FileName name{id_, segments::FileKind::segment, first};
+  if (context.archive.is_unopened(name) && may_need_unopened(context)) {
+    note(NoteMark{"group.catch_up_yields_to_a_segment"}, context);
+    catch_up_->give_up(context.out.disk);
+    return true;
+  }
   if (context.archive.broken(name) && std::exchange(made_way_, first) != first) {
     note(NoteMark{"group.broken_segment_makes_way"}, context);
     context.archive.remove(name, context.out.disk);
@@ -548,6 +568,11 @@ bool Group::has_name_for(const ArchiveReply& reply, Context& context) {
   note(NoteMark{"group.state_alone_will_do"}, context);
   catch_up_->leave_history_out();
   return false;
+}
+
+// Both states can do without a snapshot of this entry.
+bool Group::log_was_faster(Index last) const {
+  return compactor_ && last <= state_.applied() && !core_.is_damaged_up_to(last);
 }
 
 void Group::catch_up(Context& context) {
@@ -579,7 +604,7 @@ void Group::catch_up(Context& context) {
   // History may take hours, and all that other groups write meanwhile stays in the journal behind this one's old entries. Once
   // those are in segments, the rest can come later.
   if (context.pinned == id_ && catch_up_->brings_history() &&
-      context.archive.end(id_).value_or(segments::Position{}).entry.index >= core_.last_index()) {
+      context.archive.reach(id_).entry.index >= core_.last_index()) {
     note(NoteMark{"group.history_comes_later"}, context);
     catch_up_->leave_history_out();
   }
@@ -591,10 +616,9 @@ void Group::catch_up(Context& context) {
   if (ask_at_ > context.now.monotonic) return;
   const auto question = catch_up_->question();
   if (!question) return;
-  // The log was faster, and perhaps nobody has that state. During a catch-up none is saved here, and now one is wanted.
-  const bool is_needless = !catch_up_->has_begun() && compactor_ && question->index <= state_.applied() &&
-                           !core_.is_damaged_up_to(question->index);
-  if (is_needless && saves_anew_) return end_catch_up(context);
+  // Perhaps nobody has that state, and during a catch-up nothing is packed or saved here.
+  const bool holds_up = saves_anew_ || saves_now_ || context.pinned == id_ || trims_to_ != Index();
+  if (holds_up && !catch_up_->has_begun() && log_was_faster(question->index)) return end_catch_up(context);
   if (std::exchange(asked_, true)) {  // no answer: somebody else may know, or only who has begun it
     const NodeId source = catch_up_->source();
     catch_up_from_ = source == NodeId() || source == catch_up_from_ ? whom_to_ask() : source;
@@ -639,12 +663,11 @@ void Group::take_archive(NodeId from, const ArchiveReply& reply, Context& contex
 // All of it is durable: first the manifest says where the log begins, then the journal, then the core goes on from there, and
 // the state is read from what was brought. A serving state that has come further stays.
 void Group::install(Context& context) {
-  if (catch_up_->replaces() && context.archive.replacing(id_)) return;
+  if (catch_up_->replaces() && context.archive.is_busy(id_)) return;
   const segments::Summary snapshot = catch_up_->snapshot();
   const EntryId last = snapshot.end.entry;
   const bool applied = last.index <= state_.applied();
-  const bool needed = !applied || installing_ || !compactor_ || core_.is_damaged_up_to(last.index);
-  if (!needed) return end_catch_up(context);  // the log was faster
+  if (!installing_ && log_was_faster(last.index)) return end_catch_up(context);
   if (applied && core_.durable_index() < last.index) return;
   if (catch_up_->history_is_gone() && !installing_) note(NoteMark{"group.history_is_gone"}, context);
   if (!installing_) installing_ = save_front(snapshot, context);
@@ -682,9 +705,7 @@ void Group::end_catch_up(const Context& context) {
   installing_.reset();
   catch_up_.reset();
   mend_at_ = context.now.monotonic;  // whoever was asked may lack history that others have
-  if (!compactor_) return;
-  const segments::Position& written = compactor_->written();
-  compactor_->skip_to(std::max(written, context.archive.end(id_).value_or(written)));
+  if (compactor_) compactor_->skip_to(context.archive.reach(id_));
 }
 
 // ---- for other nodes
@@ -835,7 +856,7 @@ std::expected<Entry, segments::Lack> Group::entry_in_history(Index index, Contex
 // and reaches that far: it does not, for a while, on a node that has taken a state alone.
 std::expected<TxnId, segments::Lack> Group::first_in_history(std::uint64_t time, Context& context) {
   const auto block = context.archive.read(id_, segments::CommitTime(time), context.out.disk);
-  const bool joins = context.archive.end(id_).value_or(segments::Position{}).next_id >= state_.first_id();
+  const bool joins = context.archive.reach(id_).next_id >= state_.first_id();
   if (!block && block.error() == segments::Lack::beyond && joins) return state_.first_id();
   if (!block) return std::unexpected(block.error());
   for (const Entry& entry : (*block)->entries) {

@@ -88,12 +88,17 @@ bool Group::mend_from_log(Context& context) {
 // Whoever brings a whole new history does not need the old one mended.
 void Group::look_for_damage(Context& context) {
   mend_at_ = context.now.monotonic + options_.election_timeout;
+  if (context.archive.resume_replacing(id_, context.out.disk))
+    return note(NoteMark{"group.successor_is_tried_again"}, context);
   if (lacks_snapshot()) return turn_to_own_files(context);
-  if (is_loading() || catch_up_ || context.archive.replacing(id_)) return;
+  if (is_loading() || catch_up_ || context.archive.is_busy(id_)) return;
+  if (compactor_->idle()) compactor_->skip_to(context.archive.reach(id_));  // what was opened again
   const segments::Position& written = compactor_->written();
-  if (may_reopen(context) && context.archive.reopen(id_, written.entry.index, context.out.disk))
+  const Index reopens_to =
+      compactor_->idle() && has_unopened_ahead(context) ? Index(UINT64_MAX) : written.entry.index;
+  if (may_reopen(context) && context.archive.reopen(id_, reopens_to, context.out.disk))
     return note(NoteMark{"group.reopens_files"}, context);
-  mend_at_ = io::kNever;
+  if (!context.archive.has_unopened(id_, segments::FileKind::segment)) mend_at_ = io::kNever;
   remove_needless_damage(context);
   give_up_damaged_snapshots(context);
   const TxnId mark = context.cluster == nullptr ? TxnId(UINT64_MAX) : low_water(context.cluster);
@@ -103,11 +108,11 @@ void Group::look_for_damage(Context& context) {
   if (!what) {
     const bool has_passed_some = std::exchange(mend_behind_, {}) != MendingPlace();
     // Of what precedes the first transaction nobody may have anything left (is_empty_and_gone): for an end of that, one round will do.
-    const bool is_worth_another = written.next_id > TxnId() || !context.archive.damages(id_).empty();
+    const bool goes_round_again =
+        has_passed_some && (written.next_id > TxnId() || !context.archive.damages(id_).empty());
     const bool makes_a_successor =
         !compactor_->idle() && compactor_->replaces();  // which may have a stray's name
-    if ((has_passed_some && is_worth_another) || makes_a_successor ||
-        context.archive.remove_strays(id_, context.out.disk))
+    if (goes_round_again || makes_a_successor || context.archive.remove_strays(id_, context.out.disk))
       mend_at_ = context.now.monotonic + options_.election_timeout * kMendAgain;
     return;
   }
@@ -132,6 +137,11 @@ const char* Group::why_needless(const segments::Damage& damage, const Context& c
   if (damage.problem == segments::Problem::missing)
     return is_empty_and_gone(damage, context) ? "group.empty_front_goes" : nullptr;
   const segments::Position& written = compactor_->written();
+  // The log may not be able to read all that such a segment has, so it goes only when the journal can wait no longer.
+  const bool must_pack = context.pinned == id_ && core_.faults().empty();
+  if (damage.first > written.entry.index && damage.file.kind == segments::FileKind::segment &&
+      context.archive.is_unopened(damage.file) && !must_pack)
+    return nullptr;
   // Nothing here rests on files of what this node has yet to apply or to pack, and their names are needed for that.
   const bool ahead = damage.file.kind == segments::FileKind::segment
                          ? damage.last.value == 0 && damage.first > written.entry.index

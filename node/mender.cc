@@ -99,7 +99,7 @@ std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index beh
 
 std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group, const Position& written,
                                     TxnId low_water, MendingPlace behind, std::uint64_t draw) {
-  if (archive.replacing(group)) return std::nullopt;
+  if (archive.is_busy(group)) return std::nullopt;
   const MendingSearch search{archive, group, written, low_water, draw};
   if (auto what = search.damage(behind.entry)) {
     if (!what->is_gap) what->needed_from = low_water;

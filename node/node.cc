@@ -230,7 +230,7 @@ void Node::add_group(const journal::GroupManifest& group, journal::GroupLog log,
   };
   if (group.first > Index(1)) {
     auto front = std::find_if(snapshots.begin(), snapshots.end(), is_front);
-    const Index packed = archive_->end(group.group).value_or(segments::Position{}).entry.index;
+    const Index packed = archive_->reach(group.group).entry.index;
     const auto spares_the_log = [&](const segments::Summary& one) {
       return is_of_the_log(one) && (one.end.entry.index <= packed || group.base_term == Term());
     };
@@ -766,7 +766,7 @@ bool Node::lacks_history(const Group& group) const {
   const TxnId wanted = std::max(group.low_water(&cluster.coordinator()->state()), group.state().base().next);
   // Of segments that were dropped together a crash may leave any.
   if (archive_->has_hole(group.id(), wanted + 1)) return true;
-  const TxnId end = archive_->end(group.id()).value_or(segments::Position{}).next_id;
+  const TxnId end = archive_->reach(group.id()).next_id;
   if (std::max(wanted, end) < group.state().first_id()) return true;
   // After a start, the mark by which segments went may have yet to be applied again.
   const raft::Core& core = cluster.core();

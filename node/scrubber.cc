@@ -61,7 +61,7 @@ std::optional<segments::Summary> Scrubber::next_file(const segments::Archive& ar
       // No way back to what the last one saves meanwhile.
       file_ = {name.group, segments::FileKind{}, Index()};
       const auto snapshots = archive.files(name.group, segments::FileKind::snapshot);
-      last_ = std::max(archive.end(name.group).value_or(segments::Position{}).entry.index,
+      last_ = std::max(archive.reach(name.group).entry.index,
                        snapshots.empty() ? Index() : snapshots.back().end.entry.index);
     }
     if (std::exchange(begun_, name) != name) block_ = 0;

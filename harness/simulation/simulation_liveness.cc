@@ -20,7 +20,7 @@ constexpr io::Duration kLeaderIsMissed = io::seconds(2);
 
 // What was dropped is not lacking.
 bool lacks_in_history(const segments::Archive& archive, GroupId group, Index entry) {
-  if (archive.end(group).value_or(segments::Position{}).entry.index < entry) return true;
+  if (archive.reach(group).entry.index < entry) return true;
   return std::ranges::any_of(archive.damages(group), [entry](const segments::Damage& damage) {
     return damage.file.kind == segments::FileKind::segment && damage.first != Index() &&
            damage.first <= entry && entry <= damage.last;
@@ -176,7 +176,7 @@ bool Simulation::is_lost_in_core(GroupId group, TxnId next) const {
         node.group(group) == nullptr || (node.group(group)->state().next_id() <= next &&
                                          node.group(group)->state().applied() < oracles().committed(group));
     if (!partly_cut_.empty() && is_stranded) return true;
-    if (next >= node.group(group)->state().first_id() || node.archive()->replacing(group)) return false;
+    if (next >= node.group(group)->state().first_id() || node.archive()->is_busy(group)) return false;
     const std::vector<segments::Summary> files = node.archive()->files(group, segments::FileKind::segment);
     const auto file = std::find_if(files.begin(), files.end(), [next](const segments::Summary& one) {
       return one.begin.next_id <= next && next < one.end.next_id;
@@ -235,7 +235,7 @@ bool Simulation::history_may_grow(NodeId node, GroupId group) const {
   const TxnId mark = here.cluster_state().low_water(group);
   const segments::Summary* oldest = here.archive()->segment(group, 0);
   const segments::Position begin = oldest == nullptr ? segments::Position{} : oldest->begin;
-  const segments::Position end = here.archive()->end(group).value_or(segments::Position{});
+  const segments::Position end = here.archive()->reach(group);
   const Index base = here.group(group)->core().base().index;
   const bool lacks_end = end.entry.index < base && mark < here.group(group)->state().first_id();
   if (begin.next_id <= mark && !lacks_end) return false;

@@ -39,6 +39,13 @@ std::optional<Bytes> part_of(const io::DiskResult& result, std::uint64_t at, std
   return result.data.slice(skipped, bytes);
 }
 
+// Of a remove or a rename. One that has failed may have happened all the same: then the next try finds it done.
+bool is_refusal_of_a_name(const io::DiskResult& result) {
+  const bool is_done = result.status == io::DiskStatus::ok || result.status == io::DiskStatus::not_found ||
+                       result.status == io::DiskStatus::exists;
+  return (result.verb == io::DiskVerb::remove || result.verb == io::DiskVerb::rename) && !is_done;
+}
+
 }  // namespace
 
 Archive::Archive(const Stamp& stamp, const ArchiveOptions& options) : stamp_(stamp), options_(options) {
@@ -136,7 +143,26 @@ void Archive::replace(const Seal& successor, node::DiskQueue& out) {
   remove(successor.summary.name(), successor, out);
 }
 
-bool Archive::replacing(GroupId group) const {
+bool Archive::resume_replacing(GroupId group, node::DiskQueue& out) {
+  bool any = false;
+  for (auto& [name, leaving] : leaving_) {
+    if (name.group != group || !std::exchange(leaving.stalled, false)) continue;
+    count_damage(group, -1);
+    leave(name, out);
+    any = true;
+  }
+  return any;
+}
+
+// What a reader lacks may be there when the requests in flight have ended.
+bool Archive::may_bring_back(GroupId group) const {
+  const auto is_stalled = [group](const auto& each) {
+    return each.first.group == group && each.second.stalled;
+  };
+  return is_busy(group) && std::ranges::none_of(leaving_, is_stalled);
+}
+
+bool Archive::is_busy(GroupId group) const {
   const auto is_replaced = [group](const auto& each) {
     return each.first.group == group && each.second.successor.has_value();
   };
@@ -149,7 +175,7 @@ bool Archive::replacing(GroupId group) const {
 
 // No sync: what a crash brings back, the boot finds.
 bool Archive::remove_strays(GroupId group, node::DiskQueue& out) {
-  REEL_ASSERT(!replacing(group));
+  REEL_ASSERT(!is_busy(group));
   for (auto& [name, removal] : strays_) {
     if (name.group != group) continue;
     io::DiskRequest request;
@@ -157,7 +183,7 @@ bool Archive::remove_strays(GroupId group, node::DiskQueue& out) {
     request.name = text_of_successor(name);
     removal = out.submit(node::DiskOwner::archive, std::move(request));
   }
-  return replacing(group);
+  return is_busy(group);
 }
 
 bool Archive::on_stray(const io::DiskResult& result) {
@@ -166,7 +192,7 @@ bool Archive::on_stray(const io::DiskResult& result) {
   if (stray == strays_.end()) return false;
   served_.insert(stray->first.group);
   stray->second = {};
-  if (result.status == io::DiskStatus::ok || result.status == io::DiskStatus::not_found) strays_.erase(stray);
+  if (!is_refusal_of_a_name(result)) strays_.erase(stray);
   return true;
 }
 
@@ -238,6 +264,7 @@ void Archive::on_leaving(const Op& op, const io::DiskResult& result, node::DiskQ
   Leaving& leaving = leaving_.at(op.key.file);
   --leaving.requests;
   const bool ok = result.status == io::DiskStatus::ok;
+  const bool is_refused = is_refusal_of_a_name(result);
   if (op.purpose == Purpose::open && ok) leaving.open = true;
   if (result.verb == io::DiskVerb::sync_directory && leaving.successor && !leaving.placed) {
     leave(op.key.file, out);  // it came late
@@ -248,15 +275,13 @@ void Archive::on_leaving(const Op& op, const io::DiskResult& result, node::DiskQ
     if (!successor) return;
     add(*successor);
     served_.insert(op.key.file.group);
-  } else if (result.verb == io::DiskVerb::rename && !ok && ++leaving.attempts == kAttemptsMax) {
-    leaving_.erase(op.key.file);  // missing, until it is mended or the next boot finds its successor
-    add_stray(op.key.file);
-    served_.insert(op.key.file.group);
-  } else if (result.verb == io::DiskVerb::rename && !ok) {
+  } else if (is_refused && leaving.successor) {
+    leaving.removed = result.verb == io::DiskVerb::rename;
     leaving.placed = false;
-    leave(op.key.file, out);
-  } else if (result.verb == io::DiskVerb::remove && !ok && result.status != io::DiskStatus::not_found) {
-    if (leaving.successor) add_stray(op.key.file);
+    leaving.stalled = true;
+    count_damage(op.key.file.group, 1);
+    served_.insert(op.key.file.group);
+  } else if (is_refused) {
     leaving_.erase(op.key.file);
     add_leftover(op.key.file);
   } else if (leaving.requests == 0) {
@@ -560,7 +585,7 @@ std::expected<std::pair<Archive::File*, Archive::BlockKey>, Lack> Archive::find(
                                                                                 Form form,
                                                                                 node::DiskQueue& out) {
   const auto file = locate(group, target);
-  if (!file) return std::unexpected(replacing(group) ? Lack::pending : file.error());
+  if (!file) return std::unexpected(may_bring_back(group) ? Lack::pending : file.error());
   if (const auto ready = make_ready(**file, out); !ready) return std::unexpected(ready.error());
   const auto& index = (*file)->index;
   const auto place = std::ranges::partition_point(

@@ -101,18 +101,21 @@ class Archive {
   // Forgets the file at once, whole or damaged, and removes it in the background; nothing happens if there is none.
   void remove(const FileName& name, node::DiskQueue& out);
   // What a writer has written() as a successor takes the place of the file of this name, be that whole, damaged or missing. A
-  // crash leaves one of them. Whoever reads the group waits meanwhile.
+  // crash leaves one of them. Whoever reads the group waits meanwhile. The successor may be the last copy, so it is never given up: where
+  // the disk refuses, it stalls, and counts as damage that no reader waits for.
   void replace(const Seal& successor, node::DiskQueue& out);
+  // Goes on with those that have stalled; false if there are none.
+  bool resume_replacing(GroupId group, node::DiskQueue& out);
   // Looks again, as a boot does, at the files that could not be opened; false if there are none. Those that are sealed now no longer
-  // count as damaged, unless they end behind `last` or another segment has got some of their entries.
-  // Requires !replacing(), and that nobody writes a segment of entries up to `last`.
+  // count as damaged, unless another segment has got some of their entries. One that ends behind `last` is left for a later call.
+  // Requires !is_busy(), and that nobody writes a segment of entries up to `last`.
   bool reopen(GroupId group, Index last, node::DiskQueue& out);
-  // Until replace() or reopen() has ended, or the removal of a stray, nobody may begin a successor.
-  [[nodiscard]] bool replacing(GroupId group) const;
-  // An error has left the successor of this file on the disk. So it does in replace(), if that fails.
+  // Until replace() or reopen() has ended, or the removal of a stray. Meanwhile nobody may begin a successor.
+  [[nodiscard]] bool is_busy(GroupId group) const;
+  // An error has left the successor of this file on the disk, unfinished.
   void add_stray(const FileName& name) { strays_.try_emplace(name); }
   // For when nothing of the group is left to mend. True if there are any: call it again later, since the disk may refuse.
-  // Requires !replacing(), and that no successor is being written.
+  // Requires !is_busy(), and that no successor is being written.
   [[nodiscard]] bool remove_strays(GroupId group, node::DiskQueue& out);
   // This file, or a later one of its group and kind, is on its way out. Until that has ended, nobody may make one of its name.
   [[nodiscard]] bool removes_from(const FileName& first) const;
@@ -127,7 +130,7 @@ class Archive {
   [[nodiscard]] std::optional<Problem> broken(const FileName& name) const;
   // All that is known against this file is that it could not be opened.
   [[nodiscard]] bool is_unopened(const FileName& name) const { return unopened_.contains(name); }
-  [[nodiscard]] bool has_unopened(GroupId group, FileKind kind) const;
+  [[nodiscard]] bool has_unopened(GroupId group, FileKind kind, Index from = {}) const;
   [[nodiscard]] std::size_t unopened() const { return unopened_.size(); }
   // One segment holds all of these entries, and no damage of it is known.
   [[nodiscard]] bool has_whole_segment(GroupId group, Index first, Index last) const;
@@ -142,6 +145,8 @@ class Archive {
   [[nodiscard]] std::optional<Summary> next_file(const FileName& after) const;
   // Behind the group's last segment: where the next one begins. nullopt: it has none.
   [[nodiscard]] std::optional<Position> end(GroupId group) const;
+  // The same; without any, where a log begins.
+  [[nodiscard]] Position reach(GroupId group) const { return end(group).value_or(Position{}); }
   // The entry before `first`, if a segment ends or begins there.
   [[nodiscard]] std::optional<EntryId> entry_before(GroupId group, Index first) const;
   // Some of ArchiveTotals::damaged is of this group. Cheap, so ask this first.
@@ -217,7 +222,7 @@ class Archive {
     std::uint32_t requests = 0;
     std::optional<Seal> successor;  // takes its place
     bool placed = false;
-    std::uint32_t attempts = 0;  // to place it, that failed
+    bool stalled = false;  // with a successor, and nothing is in flight
   };
   // Of one group, a file at a time, in the order of names.
   struct Reopening {
@@ -263,6 +268,7 @@ class Archive {
   void remove(const FileName& name, std::optional<Seal> successor, node::DiskQueue& out);
   void on_leaving(const Op& op, const io::DiskResult& result, node::DiskQueue& out);
   void leave(const FileName& name, node::DiskQueue& out);
+  bool may_bring_back(GroupId group) const;
   bool on_stray(const io::DiskResult& result);
 
   // Blocks.

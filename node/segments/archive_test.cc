@@ -661,25 +661,48 @@ TEST(Archive, WhatIsLeftOfASuccessorCostsOneAttempt) {
 // Could a successor that never took its place keep its room until the next boot, if nobody needs another?
 TEST(Archive, AStrayGoesWhenTheDiskLetsIt) {
   const History history = test_history(4, 30, 900);
-  for (const DiskVerb failing : {DiskVerb::sync, DiskVerb::remove, DiskVerb::rename}) {
+  Shelf shelf;
+  shelf.disk.fault = [](const io::DiskRequest& request) {
+    const bool fails = request.verb == DiskVerb::sync || request.verb == DiskVerb::remove;
+    return fails ? io::DiskStatus::io_error : io::DiskStatus::ok;
+  };
+  SegmentWriter segment(kTestStamp, history.group, {}, {30, 1 << 16}, small_blocks(), true);
+  shelf.fill(segment, history, 0, 30);
+  shelf.settle();
+  ASSERT_TRUE(segment.left_behind());
+  shelf.archive.add_stray(*segment.left_behind());
+  for (const bool refuses : {true, false}) {
+    if (!refuses) shelf.disk.fault = nullptr;
+    ASSERT_TRUE(shelf.archive.remove_strays(history.group, shelf.queue));
+    shelf.settle();
+    EXPECT_NE(shelf.disk.image().empty(), refuses);
+  }
+  EXPECT_FALSE(shelf.archive.remove_strays(history.group, shelf.queue));
+}
+
+// Could a disk that refuses a change of names for a while cost both the old file and its successor, or let readers wait that long?
+TEST(Archive, ASuccessorWaitsUntilTheDiskLetsItIn) {
+  const History history = test_history(4, 30, 900);
+  for (const DiskVerb failing : {DiskVerb::remove, DiskVerb::rename}) {
     Shelf shelf;
-    shelf.disk.fault = [failing](const io::DiskRequest& request) {
-      const bool stays = request.verb == DiskVerb::remove && successor_from(request.name);
-      return request.verb == failing || stays ? io::DiskStatus::io_error : io::DiskStatus::ok;
-    };
+    shelf.write(history, 0, 30, small_blocks());
     SegmentWriter segment(kTestStamp, history.group, {}, {30, 1 << 16}, small_blocks(), true);
     shelf.fill(segment, history, 0, 30);
     shelf.settle();
-    if (segment.done()) shelf.archive.replace(segment.written(), shelf.queue);
-    if (segment.left_behind()) shelf.archive.add_stray(*segment.left_behind());
-    shelf.settle();
-    for (const bool refuses : {true, false}) {
-      if (!refuses) shelf.disk.fault = nullptr;
-      ASSERT_TRUE(shelf.archive.remove_strays(history.group, shelf.queue));
+    shelf.disk.fault = [failing](const io::DiskRequest& request) {
+      return request.verb == failing ? io::DiskStatus::io_error : io::DiskStatus::ok;
+    };
+    shelf.archive.replace(segment.written(), shelf.queue);
+    for (const bool refuses : {true, true, true, false}) {
       shelf.settle();
-      EXPECT_NE(shelf.disk.image().empty(), refuses);
+      EXPECT_TRUE(shelf.archive.is_busy(history.group) && shelf.archive.is_damaged(history.group));
+      EXPECT_FALSE(shelf.read(history.group, Index(1)).has_value());
+      if (!refuses) shelf.disk.fault = nullptr;
+      ASSERT_TRUE(shelf.archive.resume_replacing(history.group, shelf.queue));
     }
-    EXPECT_FALSE(shelf.archive.remove_strays(history.group, shelf.queue));
+    EXPECT_TRUE(holds(shelf, history, 0, 30));
+    EXPECT_FALSE(shelf.archive.is_busy(history.group) || shelf.archive.is_damaged(history.group));
+    EXPECT_EQ(shelf.disk.image().size(), 1u);
   }
 }
 

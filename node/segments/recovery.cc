@@ -134,13 +134,13 @@ void Archive::take(FileCheck& check) {
 
 // ---- later, of what could not be opened
 
-bool Archive::has_unopened(GroupId group, FileKind kind) const {
-  const auto first = unopened_.lower_bound({group, kind, Index()});
+bool Archive::has_unopened(GroupId group, FileKind kind, Index from) const {
+  const auto first = unopened_.lower_bound({group, kind, from});
   return first != unopened_.end() && first->first.group == group && first->first.kind == kind;
 }
 
 bool Archive::reopen(GroupId group, Index last, node::DiskQueue& out) {
-  REEL_ASSERT(recovered() && !replacing(group));
+  REEL_ASSERT(recovered() && !is_busy(group));
   return reopen_from({group, FileKind::segment, Index()}, last, out);
 }
 
@@ -172,15 +172,16 @@ bool Archive::on_reopening(const io::DiskResult& result, node::DiskQueue& out) {
 // Whatever is not sealed stays damaged, until it is mended or removed.
 void Archive::take_back(const Reopening& done) {
   const FileName& name = done.check.name();
-  unopened_.erase(name);
   const Seal* const seal = std::get_if<Seal>(&*done.check.verdict());
+  if (seal != nullptr && broken(name) && seal->summary.end.entry.index > done.last) return;
+  unopened_.erase(name);
   if (seal == nullptr) return;
   if (const auto known = files_.find(name); known != files_.end()) {
     REEL_ASSERT(known->second.problem == Problem::unreadable);
     known->second.problem.reset();
     known->second.attempts = 0;
   } else {
-    if (seal->summary.end.entry.index > done.last || overlaps(seal->summary)) return;
+    if (overlaps(seal->summary)) return;
     broken_.erase(name);
     add(*seal);
   }
