@@ -700,6 +700,18 @@ std::optional<std::vector<std::byte>> Disk::durable(const std::string& name) con
   return content_of(inodes_[found->second].durable);
 }
 
+std::vector<std::byte> Disk::peek(const std::string& name, std::uint64_t offset, std::uint64_t bytes) const {
+  const File& file = inodes_[visible_names_.at(name)];
+  const std::uint64_t first = offset / io::kSectorBytes;
+  const std::uint64_t end = (offset + bytes + io::kSectorBytes - 1) / io::kSectorBytes;
+  if (file.unreadable.lower_bound(first) != file.unreadable.lower_bound(end)) return {};
+  std::vector<std::byte> sectors((end - first) * io::kSectorBytes);
+  for (std::uint64_t page = first; page < end; ++page)
+    unpack(file.visible[page], sectors.data() + (page - first) * io::kSectorBytes);
+  const auto wanted = std::span(sectors).subspan(offset % io::kSectorBytes, bytes);
+  return {wanted.begin(), wanted.end()};
+}
+
 std::uint64_t Disk::durable_pages(const std::string& name) const {
   const Inode inode = durable_inode(name);
   return inode == kNoInode ? 0 : inodes_[inode].durable.size();

@@ -75,8 +75,8 @@ struct ReadOutage {
 // What befalls one request, and no other.
 struct RequestFault {
   io::Duration delay{};  // disk.stall
-  std::optional<FaultKind>
-      fails{};             // disk.eio, disk.sync_error, disk.full, disk.denied; disk.short of a write
+  // disk.eio, disk.sync_error, disk.full, disk.denied; disk.short of a write.
+  std::optional<FaultKind> fails{};
   bool cut_short = false;  // disk.short of a read
   // The same read has failed before: ever() takes that for disk.latent, as the process must.
   bool again = false;
@@ -140,6 +140,7 @@ class Disk {
   void set_outage(const ReadOutage& outage) { outage_ = outage; }
   // disk.denied: until then the durable file of this name cannot be opened, whatever it is renamed to. Its handles go on working.
   void deny(const std::string& name, io::Instant until);
+  bool is_denied(const std::string& name, io::Instant now) const;
   // No operation fails any more because of what was ordered before. Damage stays.
   void end_failures();
   // Of sectors at rest. Each requires settled().
@@ -203,6 +204,9 @@ class Disk {
   // What reads see, or what the loss of everything volatile would leave; nullopt if there is no such file.
   [[nodiscard]] std::optional<std::vector<std::byte>> visible(const std::string& name) const;
   [[nodiscard]] std::optional<std::vector<std::byte>> durable(const std::string& name) const;
+  // Of what reads see, so many bytes from there on; none if a sector among them cannot be read. The file has them.
+  [[nodiscard]] std::vector<std::byte> peek(const std::string& name, std::uint64_t offset,
+                                            std::uint64_t bytes) const;
   // Sectors of the durable file of this name, 0 if there is none; and the content of one, without the zeros at its end.
   std::uint64_t durable_pages(const std::string& name) const;
   [[nodiscard]] io::Bytes durable_page(const DiskSector& sector) const;
@@ -293,7 +297,6 @@ class Disk {
 
   io::DiskStatus carry_out(Pending& pending, io::DiskResult& result);
   io::DiskStatus failure_of(const Pending& pending);
-  bool is_denied(const std::string& name, io::Instant now) const;
   bool met(FaultKind kind);
   void fail_write(const Pending& pending);
   void fail_sync(const Pending& pending);

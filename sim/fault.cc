@@ -612,7 +612,8 @@ std::vector<io::NodeId> Faults::partly_cut_from(std::span<const io::NodeId> core
       return std::ranges::count(cut_for_good_, std::pair(node, other)) > 0 ||
              std::ranges::count(cut_for_good_, std::pair(other, node)) > 0;
     };
-    return !world_.running(node) || std::ranges::none_of(core, is_cut) || std::ranges::all_of(core, is_cut);
+    const bool is_gone = !world_.running(node) && !world_.boot_is_due(node);
+    return is_gone || std::ranges::none_of(core, is_cut) || std::ranges::all_of(core, is_cut);
   });
   return nodes;
 }

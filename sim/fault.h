@@ -173,7 +173,7 @@ class Faults {
   // After heal(): everybody in `core`, the former core among them, is whole now. A chronic fault ends; who ailed, and stays outside,
   // is cut off.
   void widen(std::span<const io::NodeId> core);
-  // After heal(): running nodes that have a whole link to some nodes of the core, and not to all; and who ails.
+  // After heal(): nodes that run, or soon will again, and have a whole link to some nodes of the core, and not to all; and who ails.
   [[nodiscard]] std::vector<io::NodeId> partly_cut_from(std::span<const io::NodeId> core) const;
   // After heal(): cuts one that is outside of the core from all nodes.
   void isolate(io::NodeId node);

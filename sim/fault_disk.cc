@@ -363,6 +363,7 @@ void Faults::deny_files(const FaultProgram& program, std::uint64_t strike, io::N
   const bool everywhere = decisions.one_in(key(10), 3);
   const io::Instant until = world_.time() + delay_of(program, strike);
   for (const io::NodeId each : everywhere ? world_.machines(MachineRole::node) : std::vector{node}) {
+    if (of_another_version(each)) continue;  // it has to see that
     const std::vector<DiskItem> items = items_of(each);
     std::vector<std::string> files = files_of(items, true);
     if (others_too) std::ranges::copy(files_of(items, false), std::back_inserter(files));

@@ -22,6 +22,9 @@ void Faults::take_upgrade_back(const FaultProgram& program, std::uint64_t strike
   const std::uint64_t draw = world_.decisions().below(key, std::uint64_t{1} << 32);
   Disk& disk = world_.disk(node);
   downgrades_.push_back({node, mischief_->as_of_a_later_version(disk, draw)});
+  // Nobody can tell the format of a file that they cannot open.
+  std::erase_if(downgrades_.back().sectors,
+                [&](const Rewritten& one) { return disk.is_denied(one.at.file, world_.time()); });
   for (const Rewritten& one : downgrades_.back().sectors) disk.rewrite(one.at, one.after);
   if (!downgrades_.back().sectors.empty()) disk.fired(program.kind);
   world_.boot(node, io::milliseconds(1));

@@ -142,6 +142,8 @@ void World::boot_all() {
   for (const std::unique_ptr<Machine>& machine : machines_) boot(machine->id);
 }
 
+bool World::boot_is_due(io::NodeId id) const { return machine(id).boot_due; }
+
 void World::cancel_boot(io::NodeId id) {
   Machine& cancelled = machine(id);
   cancelled.boot_due = false;

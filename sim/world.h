@@ -153,6 +153,7 @@ class World {
   bool clocks_frozen(io::NodeId id) const;
 
   bool running(io::NodeId id) const;  // has a host, paused or not
+  bool boot_is_due(io::NodeId id) const;
   bool paused(io::NodeId id) const;
   std::size_t waiting_for(io::NodeId id) const;  // what has arrived at a paused machine
   std::uint32_t life(io::NodeId id) const;       // how often it was booted
