@@ -36,7 +36,7 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/simulation_canaries.cc simulation/caller_watch.cc simulation/coordinator_watch.cc
             simulation/workloads/callback_habits.cc simulation/workloads/submit_watch.cc
             simulation/workloads/submitting_program.cc simulation/workloads/backup_watch.cc simulation/simulated_files.cc
-            simulation/workloads/backup_store.cc)
+            simulation/workloads/backup_store.cc simulation/history_watch.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
                       PRIVATE reel_backup reel_refusal reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.

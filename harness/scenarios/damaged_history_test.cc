@@ -161,9 +161,7 @@ TEST(Scenarios, TheFirstSegmentIsMendedWithoutWhatPrecedesTheFirstTransaction) {
       client.sleep(io::seconds(20));
       EXPECT_EQ(cluster.damaged(1), 0u) << cluster.inspect(1);
       for (const std::uint32_t node : {2, 3}) cluster.crash(node);
-      const auto found = client.read(0, 0, kSoon);
-      ASSERT_TRUE(found && !found->empty());
-      EXPECT_EQ(found->front().data, noise(0));
+      expect_to_read(client, 0, noise(0));
     });
   });
 }
@@ -208,6 +206,22 @@ TEST(Scenarios, AnEndBeforeTheFirstTransactionIsNotAskedForForEver) {
       cluster.replace_disk(1);
       cluster.restart(1);
       expect_mending_to_end(cluster, client);
+    });
+  });
+}
+
+// Likewise when no whole segment follows, and tells that the broken ones have no transaction.
+TEST(Scenarios, BrokenSegmentsWithoutATransactionGoThoughNoneFollows) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      make_segments_without_transactions(cluster, client);
+      for (const std::uint32_t node : {1, 2, 3}) ASSERT_GT(cluster.rot_segments(node, true), 0u);
+      cluster.power_loss();
+      client.sleep(io::seconds(40));
+      expect_mending_to_end(cluster, client);
+      for (const std::uint32_t node : {1, 2, 3})
+        EXPECT_EQ(cluster.damaged(node), 0u) << cluster.inspect(node);
     });
   });
 }

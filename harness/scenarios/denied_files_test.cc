@@ -75,9 +75,7 @@ TEST(Scenarios, HistoryThatCanBeOpenedAgainServes) {
         deny_everywhere(cluster, &Cluster::deny_segments, false);
         client.sleep(io::seconds(20));
         for (std::uint32_t node = 1; node <= 3; ++node) EXPECT_EQ(cluster.damaged(node), 0u);
-        const auto found = client.read(100, 0, kSoon);
-        ASSERT_TRUE(found && !found->empty());
-        EXPECT_EQ(found->front().data, noise(100));
+        expect_to_read(client, 100, noise(100));
       });
     });
   }
@@ -146,9 +144,7 @@ void expect_the_copy_to_serve(Cluster& cluster, Client& client) {
   deny_everywhere(cluster, &Cluster::deny_segments, false);
   cluster.restart(3);
   client.sleep(io::seconds(20));
-  const auto found = client.read(2, 0, kSoon);
-  ASSERT_TRUE(found && !found->empty());
-  EXPECT_EQ(found->front().data, noise(2));
+  expect_to_read(client, 2, noise(2));
 }
 
 // A node could open nothing, and took a later state from one whose history could not be opened either. With that its log went.
@@ -205,6 +201,75 @@ TEST(Scenarios, ALogIsPackedThoughTheSegmentsBeforeItCannotBeOpened) {
       cluster.heal();
       client.sleep(io::seconds(20));
       expect_the_copy_to_serve(cluster, client);
+    });
+  });
+}
+
+const std::string kOnlyLogsShowIt(3000, 'x');  // segments have it compressed
+
+// Node 3 is down. Transactions 1 and 2 are in its log, and in a segment that it cannot open, behind the last state that it can read.
+void deny_a_segment_behind_the_state(Cluster& cluster, Client& client) {
+  commit(client, noise(0));
+  save_everywhere(cluster, client);
+  for (const std::string& each : {std::string(3000, 'y'), kOnlyLogsShowIt}) commit(client, each);
+  save_everywhere(cluster, client);
+  cluster.crash(3);
+  ASSERT_GT(cluster.rot_snapshots(3, false, 1), 0u);
+  cluster.deny_segments(3);
+}
+
+// A node removed such a segment at once, to pack its log anew. But that was damaged, and so was the other node's history.
+TEST(Scenarios, ASegmentThatCannotBeOpenedStaysThoughTheLogHasItsEntries) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      deny_a_segment_behind_the_state(cluster, client);
+      ASSERT_GT(cluster.rot(3, kOnlyLogsShowIt), 0u);
+      commit_and_save_at(cluster, client, 2, 3);
+      for (const std::uint32_t node : {1, 2}) cluster.crash(node);
+      ASSERT_GT(cluster.rot_segments(2, false), 0u);
+      for (const std::uint32_t node : {2, 3}) cluster.restart(node);
+      client.sleep(io::seconds(20));
+      cluster.deny_segments(3, false);
+      client.sleep(io::seconds(40));
+      expect_to_read(client, 2, kOnlyLogsShowIt);
+    });
+  });
+}
+
+// Could a catch-up take its name, when the damage of the log comes to light only after that has begun?
+TEST(Scenarios, ACatchUpYieldsToASegmentThatCannotBeOpened) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      deny_a_segment_behind_the_state(cluster, client);
+      commit_and_save_at(cluster, client, 1, 3);
+      commit_and_save_at(cluster, client, 2, 5);
+      const std::uint64_t saved = cluster.seen("group.snapshot_saved");
+      cluster.restart(3);
+      wait_for(client, [&] { return cluster.seen("group.snapshot_saved") > saved; }, io::microseconds(20));
+      for (const std::uint32_t node : {1, 2}) cluster.clog(node, 3, kSoon);  // history comes before any body
+      ASSERT_GT(cluster.rot(3, kOnlyLogsShowIt), 0u);
+      client.sleep(kSoon * 2);
+      EXPECT_EQ(cluster.seen("group.catch_up_yields_to_a_segment"), 1u);
+      cluster.deny_segments(3, false);
+      client.sleep(kSoon);
+      expect_agreement(cluster, client, 3);
+    });
+  });
+}
+
+// Could one that is never opened again keep a node from packing, until its disk is full?
+TEST(Scenarios, ASegmentThatCannotBeOpenedGivesWayToAFullJournal) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192, .journal_writes = 16, .journal_bytes = 8u << 20});
+    expect_run(cluster, [&](Client& client) {
+      deny_a_segment_behind_the_state(cluster, client);
+      cluster.restart(3);
+      client.sleep(kSoon);
+      const std::uint64_t began = cluster.log_begins(3);
+      for (std::uint64_t i = 3; i < 2000 && cluster.log_begins(3) == began; ++i) commit(client, noise(i));
+      EXPECT_GT(cluster.log_begins(3), began) << cluster.inspect(3);
     });
   });
 }

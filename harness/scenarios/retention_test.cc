@@ -42,30 +42,35 @@ TEST(Scenarios, AFollowerDropsHistoryThoughNoEntryFollowsItsState) {
   });
 }
 
+// With each time between some rot and an order to drop history.
+void for_leads(const std::function<void(Cluster&, io::Duration)>& scenario) {
+  for (int lead_ms = 0; lead_ms < 200 && !::testing::Test::HasFailure(); lead_ms += 20) {
+    SCOPED_TRACE("rot " + std::to_string(lead_ms) + " ms before the order");
+    Cluster cluster({.partitions = 2, .segment_bytes = 8192});
+    scenario(cluster, io::milliseconds(lead_ms));
+  }
+}
+
 // Only that segment had told where the dropped transactions lie in the log. The mark has to rise when the log's copy is repaired, and
 // the segment is not mended yet.
 TEST(Scenarios, TheLogLetsGoOfWhatADamagedSegmentHeld) {
   std::uint64_t removed = 0;
-  for (int lead_ms = 0; lead_ms < 200 && !HasFailure(); lead_ms += 20) {
-    SCOPED_TRACE("rot " + std::to_string(lead_ms) + " ms before the order");
-    Cluster cluster({.partitions = 2, .segment_bytes = 8192});
+  for_leads([&](Cluster& cluster, io::Duration lead) {
     expect_run(cluster, [&](Client& client) {
       const std::uint32_t node = start_from_a_late_state(cluster, client);
       ASSERT_GT(cluster.rot(node, noise(1)), 0u);
-      client.sleep(io::milliseconds(lead_ms));
+      client.sleep(lead);
       ASSERT_TRUE(client.drop_before(1, kQuietPartition));
       expect_nothing_kept(cluster, client, node);
     });
     removed += cluster.seen("group.dropped_damage_goes");
-  }
+  });
   EXPECT_GT(removed, 0u);
 }
 
 // Likewise, when the state that the node had started from has gone as damaged, too.
 TEST(Scenarios, TheLogLetsGoOfWhatADamagedStateHeld) {
-  for (int lead_ms = 0; lead_ms < 200 && !HasFailure(); lead_ms += 20) {
-    SCOPED_TRACE("rot " + std::to_string(lead_ms) + " ms before the order");
-    Cluster cluster({.partitions = 2, .segment_bytes = 8192});
+  for_leads([&](Cluster& cluster, io::Duration lead) {
     expect_run(cluster, [&](Client& client) {
       client.sleep(io::seconds(5));
       save_everywhere(cluster, client);
@@ -73,18 +78,16 @@ TEST(Scenarios, TheLogLetsGoOfWhatADamagedStateHeld) {
       ASSERT_GT(cluster.rot_snapshots(node, false, 1), 0u);
       wait_for(client, [&] { return cluster.seen("group.damaged_snapshot_goes") > 0; });
       ASSERT_GT(cluster.rot(node, noise(1)), 0u);
-      client.sleep(io::milliseconds(lead_ms));
+      client.sleep(lead);
       ASSERT_TRUE(client.drop_before(1, kQuietPartition));
       expect_nothing_kept(cluster, client, node);
     });
-  }
+  });
 }
 
 // A segment goes only when another one follows it. That one had gone as damaged, and the log had nothing more to pack.
 TEST(Scenarios, ASegmentIsDroppedThoughItsSuccessorWasDamaged) {
-  for (int lead_ms = 0; lead_ms < 200 && !HasFailure(); lead_ms += 20) {
-    SCOPED_TRACE("rot " + std::to_string(lead_ms) + " ms before the order");
-    Cluster cluster({.partitions = 2, .segment_bytes = 8192});
+  for_leads([&](Cluster& cluster, io::Duration lead) {
     expect_run(cluster, [&](Client& client) {
       client.sleep(io::seconds(5));
       ASSERT_TRUE(client.append({.data = noise(1)}, kQuietPartition).has_value());
@@ -92,11 +95,11 @@ TEST(Scenarios, ASegmentIsDroppedThoughItsSuccessorWasDamaged) {
       ASSERT_TRUE(client.transfer(cluster.follower(1, kQuietPartition), kQuietPartition));
       save_everywhere(cluster, client);
       for (const std::uint32_t node : {1, 2}) ASSERT_GT(cluster.rot_segments(node, true, 1), 0u);
-      client.sleep(io::milliseconds(lead_ms));
+      client.sleep(lead);
       ASSERT_TRUE(client.drop_before(1, kQuietPartition));
       for (const std::uint32_t node : {1, 2}) expect_nothing_kept(cluster, client, node);
     });
-  }
+  });
 }
 
 }  // namespace

@@ -135,6 +135,13 @@ inline std::map<std::uint64_t, std::string> log_of(Client& client) {
   return log;
 }
 
+// A reader that begins with this transaction gets it soon.
+inline void expect_to_read(Client& client, std::uint64_t id, const std::string& data) {
+  const auto found = client.read(id, 0, kSoon);
+  ASSERT_TRUE(found && !found->empty()) << "transaction " << id;
+  EXPECT_EQ(found->front().data, data);
+}
+
 inline std::uint64_t times(Client& client, const std::string& data) {
   std::uint64_t count = 0;
   for (const auto& [id, each] : log_of(client)) count += each == data ? 1 : 0;

@@ -109,6 +109,8 @@ class Oracles final : public node::StepObserver {
   // Transactions that clients were told are committed.
   std::uint64_t acknowledged_total() const { return acknowledged_; }
   Index committed(GroupId group) const { return consensus_.committed(group); }
+  // Of all commands that anybody has applied.
+  const cluster::ClusterState& cluster() const { return cluster_; }
   // Whether a node's log still has the entry of the newest transaction that anybody has applied.
   bool logs_the_last_transaction(const node::Group& group) const;
 
@@ -142,7 +144,7 @@ class Oracles final : public node::StepObserver {
   model::BankOracle bank_;
   std::vector<model::FeedOracle> feeds_;  // likewise
   model::ReaderGroupOracle reader_group_;
-  cluster::ClusterState cluster_;  // only to tell when that group goes and comes
+  cluster::ClusterState cluster_;
   Index cluster_applied_;
   model::OverloadOracle overload_;
   std::optional<model::BackupOracle> backups_;

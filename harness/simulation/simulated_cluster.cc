@@ -80,6 +80,9 @@ void SimulatedCluster::on_event(const sim::EventRecord& record) {
 void SimulatedCluster::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
                                const node::Effects& effects) {
   oracles_.on_step(node, now, event, effects);
+  const NodeId id = node.stamp().node;
+  if (const auto lost = replicas_.at(id).history.on_step(node, effects, world_.disk(id), oracles_.cluster()))
+    oracles_.complain(lost->oracle, lost->sentence + ", on node " + std::to_string(id.value));
   for (node::StepObserver* const observer : step_observers_) observer->on_step(node, now, event, effects);
 }
 

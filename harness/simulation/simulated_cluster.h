@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "harness/simulation/history_watch.h"
 #include "harness/simulation/oracles.h"
 #include "node/driver.h"
 #include "node/journal/tables.h"
@@ -63,6 +64,7 @@ class SimulatedCluster final : private sim::Observer, private node::StepObserver
   struct Replica {
     SimulatedNode node;
     node::Driver* driver = nullptr;  // of its last life
+    HistoryWatch history;
   };
 
   std::unique_ptr<io::Host> boot(Replica& replica, io::Ports& ports);
