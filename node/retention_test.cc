@@ -306,7 +306,7 @@ TEST_F(QuietRetentionTest, AnOperatorsMarkDoesNotWaitForALogWhoseTimeIsAhead) {
   ASSERT_NE(ask<PartitionsResult>(CreatePartitionsCall{2}), nullptr);
   ASSERT_TRUE(alone.until([&] { return alone.leads(2); })) << alone.halted;
   group = GroupId(2);
-  alone.clock_ahead = io::seconds(365 * 86'400);
+  alone.clock_ahead = io::seconds(std::int64_t{365} * 86'400);
   append(3);
   alone.clock_ahead = {};
   limit({0, {}, false, TxnId(3)});
