@@ -68,20 +68,12 @@ TEST(Retention, WhatIsLeftOfADamagedFileGoesToo) {
 
 TEST(Retention, SegmentsWithoutTransactionsStayUntilAMarkHasRisen) {
   // Only a mark tells a replica that lacks them that they are gone; without one it would ask for them for ever.
-  segments::History history = segments::test_history(6, 60, 500);
-  for (std::size_t i = 0; i < history.entries.size(); ++i) {
-    Entry& entry = history.entries[i];
-    if (i < 20) {
-      entry.identity.kind = EntryKind::empty;
-      history.transactions[i] = {};
-    } else if (entry.identity.kind == EntryKind::transactions) {
-      history.transactions[i].first = history.positions[i].next_id;
-    }
-    history.positions[i + 1] = behind(history.positions[i], entry.identity, history.transactions[i]);
-  }
+  segments::History history{GroupId(1), {}, {}};
+  history.add({{Term(1), Index(1), EntryKind::empty, 0, io::checksum({})}, {}});
+  history.add({{Term(1), Index(2), EntryKind::transactions, 0, io::checksum({})}, {}}, {TxnId(), 1, 1});
   segments::Shelf shelf;
-  const segments::Summary empty = shelf.write(history, 0, 20, {}).summary;
-  const segments::Summary next = shelf.write(history, 20, 60, {}).summary;
+  const segments::Summary empty = shelf.write(history, 0, 1, {}).summary;
+  const segments::Summary next = shelf.write(history, 1, 2, {}).summary;
   ASSERT_EQ(empty.end.next_id, TxnId());
   const Index log_begins = next.end.entry.index;
   EXPECT_TRUE(unneeded_segments(shelf.archive, history.group, log_begins, TxnId()).empty());

@@ -731,9 +731,7 @@ TEST(Archive, TheLargestEntryFits) {
   for (std::uint64_t i = 1; i <= 3; ++i) {
     const Bytes part = i == 2 ? payload : payload.slice(0, 10);
     const auto size = static_cast<std::uint32_t>(part.size());
-    history.entries.push_back({{Term(1), Index(i), EntryKind::empty, size, io::checksum(part.span())}, part});
-    history.transactions.emplace_back();
-    history.positions.push_back(behind(history.positions.back(), history.entries.back().identity, {}));
+    history.add({{Term(1), Index(i), EntryKind::empty, size, io::checksum(part.span())}, part});
   }
   Shelf shelf;
   EXPECT_EQ(shelf.write(history, 0, 3, {}).summary.blocks, 3u);

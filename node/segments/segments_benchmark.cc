@@ -69,11 +69,8 @@ bool measure(std::uint64_t transactions, const WriterOptions& options, bool text
   History history{GroupId(1), {}, {}};
   std::uint64_t bytes = 0;
   for (std::uint64_t i = 0; i < transactions / kEntryTransactions; ++i) {
-    history.entries.push_back(make_entry(i + 1, text));
-    history.transactions.push_back(
-        {TxnId(i * kEntryTransactions), kEntryTransactions, 1 + i * kEntryTransactions});
-    history.positions.push_back(
-        behind(history.positions.back(), history.entries.back().identity, history.transactions.back()));
+    history.add(make_entry(i + 1, text),
+                {TxnId(i * kEntryTransactions), kEntryTransactions, 1 + i * kEntryTransactions});
     bytes += history.entries.back().payload.size();
   }
   Shelf shelf;
@@ -135,7 +132,7 @@ int main(int argc, char** argv) {
   options.block_bytes = *block_kib << 10;
   options.level = *level;
   const std::uint64_t whole =
-      (*transactions + kEntryTransactions - 1) / kEntryTransactions * kEntryTransactions;
+      (std::uint64_t{*transactions} + kEntryTransactions - 1) / kEntryTransactions * kEntryTransactions;
   const bool text = measure(whole, options, true);
   return measure(whole, options, false) && text ? 0 : 1;
 }

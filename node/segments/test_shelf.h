@@ -20,6 +20,12 @@ struct History {
   std::vector<Entry> entries;
   std::vector<Transactions> transactions;  // of each entry
   std::vector<Position> positions{{}};     // before each entry, and behind the last one
+
+  void add(const Entry& entry, const Transactions& of_entry = {}) {
+    entries.push_back(entry);
+    transactions.push_back(of_entry);
+    positions.push_back(behind(positions.back(), entry.identity, of_entry));
+  }
 };
 
 // Text, noise or nothing, the same for the same draw.
@@ -46,9 +52,7 @@ inline History test_history(std::uint64_t seed, std::uint32_t entries, std::uint
     if (identity.kind == EntryKind::transactions) {
       transactions = {at.next_id, static_cast<std::uint32_t>(draw / 8 % 4), at.time + 1 + draw / 64 % 100};
     }
-    history.entries.push_back({identity, payload});
-    history.transactions.push_back(transactions);
-    history.positions.push_back(behind(at, identity, transactions));
+    history.add({identity, payload}, transactions);
   }
   return history;
 }
