@@ -210,6 +210,32 @@ TEST(Scenarios, AnEndBeforeTheFirstTransactionIsNotAskedForForEver) {
   });
 }
 
+// Could the next segment make a hole of such an end when mending is over, and that stay until the next start?
+TEST(Scenarios, AHoleThatANewSegmentLeavesIsLookedAt) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      (void)next_leader(cluster, client);
+      save_everywhere(cluster, client);
+      cluster.crash(1);
+      make_segments_without_transactions(cluster, client);
+      for (const std::uint32_t node : {2, 3}) ASSERT_GT(cluster.rot_segments(node, true), 0u);
+      for (const std::uint32_t node : {2, 3}) cluster.crash(node);
+      for (const std::uint32_t node : {2, 3}) cluster.restart(node);
+    });
+    cluster.run_for(io::seconds(120));  // until they have given all of that up
+    expect_run(cluster, [&](Client& client) {
+      cluster.restart(1);
+      expect_mending_to_end(cluster, client);
+      const std::uint64_t gone = cluster.seen("group.empty_front_goes");
+      commit(client, noise(0));
+      save_everywhere(cluster, client);
+      client.sleep(io::seconds(30));
+      EXPECT_GT(cluster.seen("group.empty_front_goes"), gone) << cluster.inspect(1);
+    });
+  });
+}
+
 // Likewise when no whole segment follows, and tells that the broken ones have no transaction.
 TEST(Scenarios, BrokenSegmentsWithoutATransactionGoThoughNoneFollows) {
   for_seeds([](std::uint64_t seed) {

@@ -126,6 +126,29 @@ TEST(Scenarios, AStateBeyondTheKnownCommitServesWhenItCanBeOpenedAgain) {
   });
 }
 
+// Could a node let its log go for a later state of its own, before it can tell that history reaches there?
+TEST(Scenarios, ALogStaysForAStateOfItsOwnUntilItsSegmentsOpen) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      commit_and_save_at(cluster, client, 1, 0);
+      const std::uint64_t began = cluster.log_begins(1);
+      for (const std::uint32_t node : {1, 2, 3}) cluster.crash(node);
+      ASSERT_GT(cluster.rot_snapshots(1, true, SIZE_MAX, 1), 0u);
+      cluster.deny_snapshots(1);
+      cluster.deny_segments(1);
+      cluster.restart(1);
+      client.sleep(kSoon);
+      cluster.deny_snapshots(1, false);
+      client.sleep(kSoon);
+      EXPECT_EQ(cluster.log_begins(1), began) << cluster.inspect(1);
+      cluster.deny_segments(1, false);
+      client.sleep(kSoon);
+      EXPECT_EQ(cluster.applied(1), 2u) << cluster.inspect(1);
+    });
+  });
+}
+
 // Nodes 1 and 2 have transaction 2, the one in its history and the other in its log. Nobody can open a segment.
 void leave_a_copy_in_a_log(Cluster& cluster, Client& client) {
   for (std::uint64_t i = 0; i < 2; ++i) {

@@ -373,6 +373,88 @@ TEST(Archive, MissingAndDamagedFilesAreFindings) {
   EXPECT_EQ(shelf.archive.damages(history.group).size(), 2u);
 }
 
+// Three segments of ten entries each, of which the boot could open none.
+class DeniedSegments : public testing::Test {
+ protected:
+  DeniedSegments() : shelf_(denying_disk()) {}
+
+  FileName name(std::uint64_t first) const { return {history_.group, FileKind::segment, Index(first)}; }
+  void allow(std::uint64_t first) { denied_.erase(text_of(name(first))); }
+  void begin_reopening(Index last = Index(UINT64_MAX)) {
+    ASSERT_TRUE(shelf_.archive.reopen(history_.group, last, shelf_.queue));
+  }
+  void reopen(Index last = Index(UINT64_MAX)) {
+    begin_reopening(last);
+    shelf_.settle();
+    EXPECT_FALSE(shelf_.archive.is_busy(history_.group));
+  }
+
+  TestDisk denying_disk() {
+    Shelf writing;
+    for (std::size_t from = 0; from < 30; from += 10)
+      denied_.insert(text_of(writing.write(history_, from, from + 10, small_blocks()).summary.name()));
+    TestDisk disk(writing.disk.image());
+    disk.fault = [this](const io::DiskRequest& request) {
+      const bool fails = request.verb == DiskVerb::open && denied_.contains(request.name);
+      return fails ? io::DiskStatus::io_error : io::DiskStatus::ok;
+    };
+    return disk;
+  }
+
+  const History history_ = test_history(9, 30, 200);
+  std::set<std::string> denied_;
+  Shelf shelf_;
+};
+
+// Could one that stays closed keep those behind it from coming back, or pass for a gap between them?
+TEST_F(DeniedSegments, ComeBackInAnyOrder) {
+  ASSERT_EQ(shelf_.archive.unopened(), 3u);
+  for (const std::uint64_t first : {1, 21}) allow(first);
+  reopen();
+  const std::vector<Damage> expected{{name(11), Problem::unreadable, Index(11), Index(20)}};
+  EXPECT_EQ(shelf_.archive.damages(history_.group), expected);
+  EXPECT_TRUE(holds(shelf_, history_, 0, 10) && holds(shelf_, history_, 20, 30));
+  allow(11);
+  reopen();
+  EXPECT_TRUE(holds(shelf_, history_, 0, 30));
+  EXPECT_FALSE(shelf_.archive.is_damaged(history_.group));
+  EXPECT_FALSE(shelf_.archive.reopen(history_.group, Index(UINT64_MAX), shelf_.queue));
+}
+
+// Could history grow into entries that a writer is packing just then; or the file be forgotten for that?
+TEST_F(DeniedSegments, BehindTheLimitAreLeftForLater) {
+  denied_.clear();
+  reopen(Index(29));
+  EXPECT_EQ(shelf_.archive.reach(history_.group), history_.positions[20]);
+  EXPECT_TRUE(shelf_.archive.is_unopened(name(21)));
+  reopen(Index(30));
+  EXPECT_TRUE(holds(shelf_, history_, 0, 30));
+}
+
+// Could two segments have the same entries, when history was brought meanwhile and is cut elsewhere?
+TEST_F(DeniedSegments, StayOutWhereAnotherOneHasTheirEntries) {
+  shelf_.write(history_, 15, 20, small_blocks());
+  denied_.clear();
+  reopen();
+  std::vector<FileName> whole;
+  for (const Summary& each : shelf_.archive.files(history_.group, FileKind::segment))
+    whole.push_back(each.name());
+  EXPECT_EQ(whole, (std::vector{name(1), name(16), name(21)}));
+  EXPECT_TRUE(shelf_.archive.broken(name(11)).has_value());
+}
+
+// Could one that is removed while it is looked at come back, or stay on the disk?
+TEST_F(DeniedSegments, CanBeRemovedWhileTheyAreOpened) {
+  denied_.clear();
+  begin_reopening();
+  shelf_.archive.remove(name(1), shelf_.queue);
+  shelf_.settle();
+  EXPECT_TRUE(shelf_.archive.free(name(1)));
+  EXPECT_FALSE(shelf_.disk.image().contains(text_of(name(1))));
+  EXPECT_FALSE(shelf_.archive.is_damaged(history_.group));
+  EXPECT_TRUE(holds(shelf_, history_, 10, 30));
+}
+
 // Could one lost segment hide where the log begins, although the next one begins there, too?
 TEST(Archive, EitherNeighbourSaysWhatLiesBetweenThem) {
   const History history = test_history(9, 40, 200);
