@@ -67,7 +67,7 @@ TEST(Retention, WhatIsLeftOfADamagedFileGoesToo) {
 }
 
 TEST(Retention, SegmentsWithoutTransactionsStayUntilAMarkHasRisen) {
-  // Only a mark tells a replica that lacks them that they are gone; without one it would ask for them for ever.
+  // Only a mark tells a replica that lacks them that they are gone; without one it asks everybody for them in vain.
   segments::History history{GroupId(1), {}, {}};
   history.add({{Term(1), Index(1), EntryKind::empty, 0, io::checksum({})}, {}});
   history.add({{Term(1), Index(2), EntryKind::transactions, 0, io::checksum({})}, {}}, {TxnId(), 1, 1});
