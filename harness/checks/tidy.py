@@ -18,7 +18,7 @@ import tree
 
 # The build may be GCC's: its own warning flags are unknown to clang.
 EXTRA = ["--extra-arg=-Wno-unknown-warning-option", "--extra-arg=-Wno-error", "--extra-arg=-fno-caret-diagnostics"]
-CLANG_SHIM = "io/schema/clang_capnp_shim.h"  # without it clang cannot read Cap'n Proto's headers
+CLANG_SHIM = "io/schema/kj_comparison_shim.h"  # without it clang cannot read Cap'n Proto's headers
 
 
 def git(*arguments):

@@ -32,5 +32,7 @@ target_compile_options(reel_schema PRIVATE -w)
 target_compile_options(reel_schema PUBLIC
   -Wno-non-virtual-dtor
   # KJ's assertion macros are statement expressions, which clang's -Wpedantic sees through system headers.
-  $<$<CXX_COMPILER_ID:Clang>:-Wno-gnu-statement-expression>
-  $<BUILD_INTERFACE:$<$<CXX_COMPILER_ID:Clang>:-include${CMAKE_CURRENT_SOURCE_DIR}/clang_capnp_shim.h>>)
+  $<$<CXX_COMPILER_ID:Clang>:-Wno-gnu-statement-expression>)
+if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+  target_compile_options(reel_schema PUBLIC $<BUILD_INTERFACE:-include${CMAKE_CURRENT_SOURCE_DIR}/kj_comparison_shim.h>)
+endif()
