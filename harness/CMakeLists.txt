@@ -36,9 +36,9 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/simulation_canaries.cc simulation/caller_watch.cc simulation/coordinator_watch.cc
             simulation/workloads/callback_habits.cc simulation/workloads/submit_watch.cc
             simulation/workloads/submitting_program.cc simulation/workloads/backup_watch.cc simulation/simulated_files.cc
-            simulation/workloads/backup_store.cc simulation/history_watch.cc)
+            simulation/workloads/backup_store.cc simulation/history_watch.cc simulation/libraries.cc)
 target_link_libraries(reel_simulation PUBLIC reel_provision reel_sim reel_node reel_client reel_model reel_explorer reel_checkers reel_wire
-                      PRIVATE reel_backup reel_refusal reel_rpc fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
+                      PRIVATE reel_backup reel_refusal reel_rpc PkgConfig::ZSTD fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 # Many runs.
 set(source_digest ${CMAKE_CURRENT_BINARY_DIR}/source_digest.cc)
 add_custom_target(reel_source_digest BYPRODUCTS ${source_digest} COMMENT "Taking the digest of the sources" VERBATIM
@@ -67,7 +67,7 @@ add_executable(reel-sim simulator_main.cc)
 target_link_libraries(reel-sim PRIVATE reel_allocator reel_simulation_commands)
 reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads/client_history_test.cc
           command/simulation_flags_test.cc simulation/cuts_test.cc simulation/disk_survey_test.cc replay/exploration_test.cc
-          simulation/noticed_test.cc disk/provision_test.cc simulation/shape_test.cc replay/shrink_test.cc
+          simulation/libraries_test.cc simulation/noticed_test.cc disk/provision_test.cc simulation/shape_test.cc replay/shrink_test.cc
           simulation/simulation_test.cc simulation/situations_test.cc replay/space_time_test.cc replay/time_travel_test.cc
           replay/trace_difference_test.cc replay/other_worlds_test.cc replay/culprit_test.cc LIBS reel_simulation_commands)
 reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)

@@ -65,7 +65,7 @@ struct TraceFailure {
 
 struct Trace {
   std::uint64_t seed = 0;
-  std::string build;                           // what made it; for people
+  std::string build;                           // what made it; decides nothing, and may explain a difference
   std::map<std::string, std::string> options;  // whatever the harness needs to make the same world
   std::vector<Override> overrides;
   std::uint64_t skipped = 0;  // records before the first one that is kept

@@ -68,10 +68,10 @@ class Campaign {
     auto content = read_campaign(options_.file);
     if (!content) return std::unexpected(content.error());
     // What other code has passed says nothing of this.
-    if (content->head.sources != source_digest()) {
+    if (content->head.sources != sources_here()) {
       return std::unexpected(
           "'" + options_.file +
-          "' was run from other sources: go on with the build that began it, or begin anew");
+          "' was run from other sources or libraries: go on with the build that began it, or begin anew");
     }
     if (content->head.seeds.last == kNoLastSeed && options_.minutes == 0)
       return std::unexpected("'" + options_.file + "' has no last seed: give --minutes");
@@ -234,7 +234,8 @@ std::expected<CampaignReport, std::string> merge_campaigns(const std::vector<std
     if (seeds.last == kNoLastSeed && content->runs == 0) gaps.push_back("'" + path + "' has no run");
     if (!merged) sources = content->head.sources;
     if (content->head.sources != sources)
-      gaps.push_back(fmt::format("'{}' was run from other sources than '{}'", path, files.front()));
+      gaps.push_back(
+          fmt::format("'{}' was run from other sources or libraries than '{}'", path, files.front()));
     merged = *std::move(content);
   }
   if (!merged) return std::unexpected("there is nothing to merge");

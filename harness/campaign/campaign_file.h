@@ -16,6 +16,7 @@
 #include "harness/campaign/campaign_report.h"
 #include "harness/campaign/run_record.h"
 #include "harness/campaign/search.h"
+#include "harness/simulation/libraries.h"
 
 namespace reel::harness {
 
@@ -40,11 +41,14 @@ struct SeedRange {
 // Of the sources that decide what a seed's run is, as they were when this program was built; the same with every compiler.
 [[nodiscard]] const char* source_digest();
 
+// Those, and the libraries that decide it, too.
+[[nodiscard]] inline std::string sources_here() { return source_digest() + (" with " + libraries()); }
+
 struct CampaignHead {
   SimulationOptions simulation;  // its seed means nothing
   SeedRange seeds;
   Strategy strategy = Strategy::uniform;
-  std::string sources = source_digest();
+  std::string sources = sources_here();
 };
 
 struct CampaignContent {

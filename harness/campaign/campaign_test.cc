@@ -436,6 +436,19 @@ TEST_F(CampaignFiles, GoOnWithTheirOwnBuildOnly) {
   EXPECT_EQ(content("a"), before);
 }
 
+// With another release of zstd some seeds are other runs; a merge would call that a lack of determinism.
+TEST_F(CampaignFiles, OfOtherLibrariesAreAGap) {
+  CampaignOptions options = campaign_of(2);
+  options.file = file("a");
+  (void)run(options);
+  std::string bytes = content("a");
+  write("b", bytes.replace(bytes.find("zstd 1"), 6, "zstd 0"));
+  EXPECT_EQ(merge_campaigns({file("a"), file("b")}).value().gaps.size(), 1u);
+  options.file = file("b");
+  options.resume = true;
+  EXPECT_FALSE(run_campaign(options, {}).has_value());
+}
+
 // A machine with yesterday's build would vouch for its share of the seeds.
 TEST_F(CampaignFiles, OfAnotherBuildAreAGap) {
   for (const std::uint32_t number : {1u, 2u}) {
@@ -448,7 +461,8 @@ TEST_F(CampaignFiles, OfAnotherBuildAreAGap) {
   const auto gaps = [this] { return merge_campaigns({file("1"), file("2")}).value().gaps; };
   EXPECT_TRUE(gaps().empty());
   make_older("2");
-  EXPECT_EQ(gaps(), std::vector{"'" + file("2") + "' was run from other sources than '" + file("1") + "'"});
+  EXPECT_EQ(gaps(), std::vector{"'" + file("2") + "' was run from other sources or libraries than '" +
+                                file("1") + "'"});
   make_older("1");
   EXPECT_TRUE(gaps().empty()) << "any build may add them up";
 }

@@ -14,6 +14,7 @@
 #include "harness/replay/exploration.h"
 #include "harness/replay/recording.h"
 #include "harness/replay/space_time.h"
+#include "harness/simulation/libraries.h"
 
 namespace reel::harness {
 namespace {
@@ -130,11 +131,15 @@ Exit ShrinkCommand::run() const {
     misuse("a trace has its own seed and options: leave out " + of_the_run);
   if (!(seconds >= 0)) misuse("--seconds must be a number, and not negative");
   std::string its_failure;
+  std::string hint;  // if that does not happen here
   if (!path.empty()) {
     const auto trace = read_trace(path);
     if (!trace) refuse(trace.error());
     if (is_exploration(*trace)) return print_counterexample(*trace);
-    if (trace->failure) its_failure = signature_of(*trace->failure);
+    if (trace->failure) {
+      its_failure = signature_of(*trace->failure);
+      hint = other_libraries(trace->build);
+    }
   }
   const Trial failing = trial();
   demand_room_for(OutputKind::trace, where());
@@ -147,7 +152,7 @@ Exit ShrinkCommand::run() const {
   options.progress = show_progress;
   const auto shrunk = shrink(failing, options);
   show_done();
-  if (!shrunk) refuse(shrunk.error());
+  if (!shrunk) refuse(shrunk.error() + hint);
   if (!its_failure.empty() && its_failure != shrunk->signature) {
     fmt::print(stderr,
                "{} is of another failure, '{}': this version of Reel fails otherwise, and that was shrunk\n",

@@ -8,17 +8,12 @@
 
 #include "harness/process/durable_file.h"
 #include "harness/replay/refinement.h"
+#include "harness/simulation/libraries.h"
 
 namespace reel::harness {
 namespace {
 
 constexpr std::size_t kTraceFileBytesMax = std::size_t{1} << 30;
-
-#ifdef __clang__
-constexpr const char* kCompiler = "clang " __clang_version__;
-#else
-constexpr const char* kCompiler = "gcc " __VERSION__;
-#endif
 
 }  // namespace
 
@@ -29,7 +24,7 @@ Recorded record(const SimulationOptions& options, const RecordingOptions& record
   recorded.report = simulation.run();
   recorded.trace = recorder.trace();
   recorded.trace.seed = options.seed;  // of the options; a world may have one of its own (Cuts::respin)
-  recorded.trace.build = kCompiler;
+  recorded.trace.build = this_build();
   recorded.trace.options = options.to_map();
   recorded.trace.overrides = recording.overrides;
   recorded.trace.marks = recording.marks;
@@ -98,6 +93,7 @@ std::expected<Replayed, std::string> replay(const sim::Trace& trace) {
   replayed.report = simulation.run();
   if (refinement.violation()) replayed.refinement = refinement.violation()->sentence;
   replayed.divergence = replayer.finish();
+  if (replayed.divergence) replayed.divergence->text += other_libraries(trace.build);
   for (const std::string& mark : trace.marks) {
     if (!replayed.report.marks.contains(mark)) replayed.missed.push_back(mark);
   }

@@ -15,6 +15,7 @@
 #include "harness/process/child_process.h"
 #include "harness/replay/recording.h"
 #include "harness/replay/step_command.h"
+#include "harness/simulation/libraries.h"
 
 namespace reel::harness {
 namespace {
@@ -62,7 +63,8 @@ std::expected<void, std::string> play_until(const sim::Trace& trace, const Momen
   }
   const bool is_over = goes_on();  // and nobody has stopped it
   if (replayer && is_over) (void)replayer->finish();
-  if (replayer && replayer->divergence()) return std::unexpected(replayer->divergence()->text);
+  if (replayer && replayer->divergence())
+    return std::unexpected(replayer->divergence()->text + other_libraries(trace.build));
   if (!looked_at) look(simulation);
   return {};
 }

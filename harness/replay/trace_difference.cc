@@ -7,6 +7,7 @@
 #include "harness/replay/inspection.h"
 #include "harness/replay/recording.h"
 #include "harness/replay/words.h"
+#include "harness/simulation/libraries.h"
 
 namespace reel::harness {
 namespace {
@@ -164,6 +165,10 @@ TraceDifference difference_of(const sim::Trace& left, const sim::Trace& right) {
   difference.left_event = first.event;
   difference.right_event = second.event;
   difference.why = first_choice(first, second, left.options == right.options);
+  const std::string_view a = libraries_of(left.build), b = libraries_of(right.build);
+  if (!a.empty() && !b.empty() && a != b)
+    difference.why +=
+        "; the first was recorded with " + std::string(a) + ", the second with " + std::string(b);
   return difference;
 }
 

@@ -17,6 +17,7 @@
 
 #include "harness/process/child_process.h"
 #include "harness/process/last_words.h"
+#include "harness/simulation/libraries.h"
 #include "io/ports/assert.h"
 #include "sim/leak_guard.h"
 
@@ -356,6 +357,7 @@ sim::Trace trace_of_end(const Trial& trial, const TrialOutcome& outcome) {
   REEL_CHECK(outcome.failure.oracle == kProcess);
   sim::Trace trace;
   trace.seed = trial.options.seed;
+  trace.build = this_build();
   trace.options = trial.options.to_map();
   trace.overrides = trial.overrides;
   trace.skipped = outcome.events;
@@ -374,15 +376,16 @@ ReplayedEnd replay_end(const sim::Trace& trace, const SimulationOptions& options
   const bool by_events = trace.failure->text == "events go on for ever";
   if (by_events) limits.events_max = trace.events - 1;
   const TrialOutcome outcome = run_trial({options, trace.overrides, {}}, limits, true);
-  if (outcome.end == TrialEnd::passed) return {"the run comes to its end"};
+  const std::string hint = other_libraries(trace.build);
+  if (outcome.end == TrialEnd::passed) return {"the run comes to its end" + hint};
   // Another build has its frames elsewhere.
   if (outcome.failure.oracle != kProcess || outcome.failure.signature != trace.failure->signature) {
-    return {"the run ends in another way: " + outcome.failure.text};
+    return {"the run ends in another way: " + outcome.failure.text + hint};
   }
   if (!by_events && (outcome.events != trace.events || outcome.chain != trace.chain)) {
     return {"the run ends so after " + std::to_string(outcome.events) + " events, chain " +
             std::to_string(outcome.chain) + ", and not after " + std::to_string(trace.events) + ", chain " +
-            std::to_string(trace.chain)};
+            std::to_string(trace.chain) + hint};
   }
   return {"", outcome.entries};
 }
