@@ -54,7 +54,7 @@ add_library(reel_refusal STATIC process/durable_file.cc process/interruption.cc 
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
                                             command/simulation_flags.cc command/trace.cc command/output_file.cc
-                                            process/huge_pages.cc)
+                                            command/screen.cc process/huge_pages.cc)
 target_link_libraries(reel_simulation_commands PUBLIC reel_campaign reel_refusal CLI11::CLI11 fmt::fmt
                       PRIVATE nlohmann_json::nlohmann_json)
 # Histories of any system, and their judges.

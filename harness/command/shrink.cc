@@ -8,6 +8,7 @@
 
 #include "harness/command/command.h"
 #include "harness/command/output_file.h"
+#include "harness/command/screen.h"
 #include "harness/command/simulation_flags.h"
 #include "harness/process/interruption.h"
 #include "harness/process/progress.h"
@@ -91,7 +92,8 @@ void ShrinkCommand::print(const Shrunk& shrunk) const {
   }
   // What ends its process is drawn as far as it goes well.
   const bool ends = shrunk.end.failure.oracle == kProcess;
-  fmt::print("{}", draw_space_time(shrunk.trial, {}, ends ? shrunk.end.entries : UINT64_MAX));
+  const SpaceTimeSize size = diagram_size(ends ? 4 : 3);
+  fmt::print("{}", draw_space_time(shrunk.trial, size, ends ? shrunk.end.entries : UINT64_MAX));
   if (ends) fmt::print("then {}\n", shrunk.end.failure.text);
   fmt::print("before: {}\nafter:  {}\n", text_of(shrunk.before), text_of(shrunk.after));
   fmt::print("{}: {} runs, {:.1f} s{}\n", where(), shrunk.runs, shrunk.seconds,

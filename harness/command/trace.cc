@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "harness/command/command.h"
+#include "harness/command/screen.h"
 #include "harness/process/progress.h"
 #include "harness/replay/culprit.h"
 #include "harness/replay/exploration.h"
@@ -337,8 +338,9 @@ Exit print_hash(const std::string& path) {
   return Exit::ok;
 }
 
-Exit view(const std::string& path, std::uint64_t lines, std::uint64_t columns) {
-  if (lines < 10 || columns < 40 || columns > 1000)
+Exit view(const std::string& path, const SpaceTimeSize& size) {
+  if (size.lines_max < kDiagramMin.lines_max || size.columns_max < kDiagramMin.columns_max ||
+      size.columns_max > kDiagramColumnsMax)
     misuse("a diagram has at least 10 lines and 40 to 1000 columns");
   const sim::Trace trace = trace_at(path);
   const std::uint64_t entries = demand_the_same_run(path, trace);
@@ -348,7 +350,7 @@ Exit view(const std::string& path, std::uint64_t lines, std::uint64_t columns) {
   }
   const auto options = options_of(trace);
   if (!options) refuse(path + ": " + options.error());
-  fmt::print("{}", draw_space_time({*options, trace.overrides, {}}, {lines, columns}, entries));
+  fmt::print("{}", draw_space_time({*options, trace.overrides, {}}, size, entries));
   if (ends_its_process(trace)) fmt::print("then {}\n", trace.failure->text);
   return Exit::ok;
 }
@@ -431,16 +433,14 @@ void add_trace(CLI::App& app, Run& run) {
   dumped->footer("Example: reel trace dump --limit 50 seven.trace");
   dumped->add_option("trace", *path, "trace file")->required();
   dumped->add_option("--limit", *limit, "at most so many events; 0: all");
-  auto lines = std::make_shared<std::uint64_t>(60);
-  auto columns = std::make_shared<std::uint64_t>(120);
+  auto size = std::make_shared<SpaceTimeSize>(diagram_size(1));
   CLI::App* viewed = command->add_subcommand("view", "Play the run and draw it: a column for each machine");
   viewed->footer("Example: reel trace view failing.min.trace");
   viewed->add_option("trace", *path, "trace file")->required();
-  viewed->add_option("--lines", *lines, "at most so many")->capture_default_str();
-  viewed->add_option("--columns", *columns, "at most so wide")->capture_default_str();
-  viewed->callback([path, lines, columns, &run] {
-    run = [path, lines, columns] { return view(*path, *lines, *columns); };
-  });
+  viewed->add_option("--lines", size->lines_max, "at most so many; the default goes by the terminal")
+      ->capture_default_str();
+  viewed->add_option("--columns", size->columns_max, "at most so wide; likewise")->capture_default_str();
+  viewed->callback([path, size, &run] { run = [path, size] { return view(*path, *size); }; });
   auto pair = std::make_shared<std::vector<std::string>>();
   CLI::App* compared =
       command->add_subcommand("diff", "Name the first event in which two runs differ, and why");

@@ -4,6 +4,7 @@
 Runs the real program on real directories: command_line_test.py --reel PROGRAM [unittest arguments]
 """
 
+import contextlib
 import hashlib
 import json
 import os
@@ -13,6 +14,7 @@ import shutil
 import signal
 import stat
 import subprocess
+import termios
 import threading
 import time
 import unittest
@@ -1114,6 +1116,21 @@ class Files(Contract):
         self.assertIn(b"none of 3 other worlds fails", said)
         self.assertIn(b"chain " + chain, said)
         self.refused(USAGE, "--like", "sim", "--seed", 1, "--worlds", 3)
+
+    def test_a_diagram_fits_its_terminal(self):
+        """Sixty lines of 120 columns are more than most screens have."""
+        trace = Path(__file__).resolve().parents[2] / "traces" / "slow_join.trace"
+        for size, expected in (((24, 80), (22, 80)), ((3, 20), (10, 40)), ((0, 0), (60, 120))):
+            screen, terminal = os.openpty()
+            termios.tcsetwinsize(terminal, size)
+            with subprocess.Popen([REEL, "trace", "view", str(trace)], stdout=terminal), open(screen, "rb", 0) as shown:
+                os.close(terminal)
+                text = b""
+                with contextlib.suppress(OSError):  # so a terminal ends
+                    while more := shown.read(4096):
+                        text += more
+            asked = self.succeeds("trace", "view", trace, "--lines", expected[0], "--columns", expected[1])
+            self.assertEqual(text.splitlines(), asked.splitlines(), size)
 
     def test_time_travel(self):
         """Whoever looks into a run must see that run, and hear in one line what cannot be looked at."""

@@ -19,6 +19,8 @@ constexpr std::size_t kRowsMax = 20'000;
 // The last rows are shown whatever they say.
 constexpr std::size_t kLastRows = 22;
 constexpr std::size_t kPlanLinesMax = 6;
+// Of a diagram's lines, one of so many may go to the sentence of the failure, and likewise to its causes.
+constexpr std::size_t kLinesPerProseLine = 4;
 
 std::string time_column(io::Instant time) {
   char text[32];
@@ -28,6 +30,19 @@ std::string time_column(io::Instant time) {
 
 std::string first_words(const std::string& text, std::size_t columns) {
   return text.size() <= columns ? text : text.substr(0, columns - 3) + "...";
+}
+
+// Indented, and broken between words where it can be; the last of `count` lines has all the rest.
+void add_wrapped(std::string_view text, std::size_t columns, std::size_t count,
+                 std::vector<std::string>& lines) {
+  const std::string indent(kTimeColumns, ' ');
+  const std::size_t room = columns - kTimeColumns;
+  for (; text.size() > room && count > 1; --count) {
+    const std::size_t space = text.rfind(' ', room);
+    lines.push_back(indent + std::string(text.substr(0, std::min(space, room))));
+    text.remove_prefix(space == std::string_view::npos ? room : space + 1);
+  }
+  lines.push_back(indent + std::string(text));
 }
 
 bool is_digit(char c) { return c >= '0' && c <= '9'; }
@@ -281,12 +296,12 @@ std::string SpaceTime::head(std::size_t drawn, std::size_t columns_max) const {
 }
 
 // And the call whose answer brought it to light, if it was one.
-std::vector<std::string> SpaceTime::failure() const {
+std::vector<std::string> SpaceTime::failure(const SpaceTimeSize& size) const {
   const auto& found = simulation_.world().failure();
   if (!found) return {};
   const std::string indent(kTimeColumns, ' ');
-  std::vector<std::string> lines{time_column(found->time) + "  FAILS: " + found->oracle,
-                                 indent + found->text};
+  std::vector<std::string> lines{time_column(found->time) + "  FAILS: " + found->oracle};
+  add_wrapped(found->text, size.columns_max, size.lines_max / kLinesPerProseLine, lines);
   const Traffic::Exchange& last = simulation_.traffic().last_exchange();
   if (last.event == simulation_.world().events() && last.reply && found->oracle != "liveness") {
     lines.push_back(indent + name_of(last.client) + " had asked: " + describe(last.call.body));
@@ -299,8 +314,12 @@ std::string SpaceTime::text(const SpaceTimeSize& size) const {
   const bool all_fit = columns_.size() * kColumnMin <= size.columns_max - kTimeColumns;
   const std::size_t drawn = std::min(columns_.size(), all_fit ? SIZE_MAX : simulation_.replicas().size() + 1);
   std::vector<std::string> above = causes();
+  if (const std::size_t shown = size.lines_max / kLinesPerProseLine; above.size() > shown) {
+    above.resize(shown);
+    above.back() = "... and other causes";
+  }
   above.push_back(head(drawn, size.columns_max));
-  const std::vector<std::string> below = failure();
+  const std::vector<std::string> below = failure(size);
   const std::size_t lines = above.size() + below.size();
   std::string out;
   for (const std::string& line : above) out += first_words(line, size.columns_max) + "\n";

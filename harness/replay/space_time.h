@@ -14,7 +14,7 @@
 namespace reel::harness {
 
 struct SpaceTimeSize {
-  std::size_t lines_max = 60;     // with the faults above and the failure below
+  std::size_t lines_max = 60;     // with the faults above and the failure below; at least 10
   std::size_t columns_max = 120;  // of a line; at least 40
 };
 
@@ -50,7 +50,7 @@ class SpaceTime final : private sim::Observer, private node::StepObserver {
   std::size_t column_of(NodeId machine) const;
   std::vector<std::size_t> chosen(std::size_t count) const;
   std::vector<std::string> causes() const;
-  std::vector<std::string> failure() const;
+  std::vector<std::string> failure(const SpaceTimeSize& size) const;
   // `drawn`: so many columns; if there are more machines, the last one is for all the rest.
   std::string head(std::size_t drawn, std::size_t columns_max) const;
   void draw(const Row& row, std::size_t drawn, std::size_t columns_max, std::string& out) const;

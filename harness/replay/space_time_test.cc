@@ -18,7 +18,7 @@ SimulationOptions harsh(std::uint64_t seed) {
 // A diagram that does not fit on a screen, or breaks its lines, is not read.
 TEST(SpaceTime, FitsOnAScreen) {
   for (std::uint64_t seed = 1; seed <= 3; ++seed) {
-    for (const SpaceTimeSize size : {SpaceTimeSize{}, SpaceTimeSize{24, 80}}) {
+    for (const SpaceTimeSize size : {SpaceTimeSize{}, SpaceTimeSize{24, 80}, SpaceTimeSize{10, 40}}) {
       const std::vector<std::string> lines = lines_of(draw_space_time({harsh(seed), {}, {}}, size));
       EXPECT_LE(lines.size(), size.lines_max);
       EXPECT_GE(lines.size(), size.lines_max / 2);
@@ -45,6 +45,25 @@ TEST(SpaceTime, ShowsElectionsMessagesAndTheFailure) {
         "commits ", "> append #1", "FAILS: durability", "had asked: append #1", "has just answered: #1"}) {
     EXPECT_NE(text.find(words), std::string::npos) << words << "\n" << text;
   }
+}
+
+// On a narrow screen the sentence that says what is wrong was cut short.
+TEST(SpaceTime, SaysAllOfTheFailure) {
+  Tampering tampering;
+  tampering.replies = [](ClientReply& reply) {
+    auto* result = std::get_if<AppendResult>(&reply);
+    if (result != nullptr && !result->runs.empty()) ++result->runs.front().id;
+  };
+  Simulation simulation(harsh(1), {}, tampering.between());
+  const SpaceTime diagram(simulation);
+  const std::string sentence = simulation.run().failure.value().text;
+  const SpaceTimeSize size{24, 80};
+  ASSERT_GT(sentence.size(), size.columns_max);
+  const std::vector<std::string> lines = lines_of(diagram.text(size));
+  std::string joined;
+  for (const std::string& line : lines) joined += " " + line.substr(line.find_first_not_of(' '));
+  EXPECT_TRUE(joined.contains(sentence)) << joined;
+  EXPECT_LE(lines.size(), size.lines_max);
 }
 
 // What goes on for ever in a run that is stuck could be lost among heartbeats.
