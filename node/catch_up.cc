@@ -20,6 +20,7 @@ CatchUp::CatchUp(const journal::Stamp& stamp, GroupId group, const CompactorOpti
   if (!snapshot) return;
   REEL_ASSERT(snapshot->end.entry.index >= wanted);
   snapshot_ = *snapshot;
+  found_snapshot_ = true;
   next_segment();
 }
 

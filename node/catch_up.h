@@ -86,6 +86,8 @@ class CatchUp {
   bool has_begun() const { return step_ != Step::snapshot || snapshot_file_.has_value(); }
   // The snapshot is durable here, whatever becomes of the history.
   bool has_snapshot() const { return has_snapshot_; }
+  // It was here before this attempt.
+  bool found_snapshot() const { return found_snapshot_; }
   bool whole() const { return step_ == Step::whole; }
   // Others had no history up to the snapshot any more.
   bool history_is_gone() const { return history_is_gone_; }
@@ -133,6 +135,7 @@ class CatchUp {
   segments::Position history_;  // where what is durable ends
   bool with_history_ = true;
   bool has_snapshot_ = false;
+  bool found_snapshot_ = false;
   bool replaces_ = false;
   bool history_is_gone_ = false;
   Step step_ = Step::snapshot;

@@ -234,6 +234,8 @@ class Group {
   std::optional<Index> lost() const;
   bool compacts() const { return compactor_ && !compactor_->idle(); }
   const std::optional<CatchUp>& catching_up() const { return catch_up_; }
+  // It has decided that its log is to begin behind this entry, and waits for the manifest.
+  std::optional<Index> lets_go() const { return front_ ? std::optional(front_->last.index) : std::nullopt; }
   bool mends() const { return mender_.has_value(); }
   GroupStatus status() const;
   // Who may join the queue of appends, and how many stand in it.
@@ -516,7 +518,10 @@ class Group {
   void retry_asks(Context& context);
   void mend(Context& context);
   [[nodiscard]] std::optional<Index> next_from_log() const;
+  bool can_mend_from_log(Index entry) const;
   bool mend_from_log(Context& context);
+  bool has_last_copies(Index last, const Context& context) const;
+  std::optional<segments::Position> place_of_log(const Context& context) const;
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;
   bool is_empty_and_gone(const segments::Damage& damage, const Context& context) const;
@@ -642,6 +647,7 @@ class Group {
   std::uint64_t compacted_bytes_ = 0;    // that it is at
   io::Instant compact_at_ = io::kNever;  // the next slice of background work
   std::optional<Front> front_;
+  bool front_waits_ = false;  // for the mender
   std::optional<CatchUp> catch_up_;
   NodeId catch_up_from_;
   Index made_way_;  // the name of the broken segment that this catch-up has last tried to remove

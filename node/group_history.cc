@@ -279,6 +279,12 @@ void Group::choose_front(bool newest, Context& context) {
   // One that came from elsewhere may be ahead of the state that trails, which needs the log up to there.
   if (last > compactor_->written().entry.index || last >= compactor_->next())
     return note(NoteMark{"group.log_waits_for_its_state"}, context);
+  if (has_last_copies(last, context)) {
+    front_waits_ = !newest;
+    note(NoteMark{newest ? "group.log_cannot_wait_for_the_mender" : "group.log_waits_for_the_mender"},
+         context);
+    if (front_waits_) return;
+  }
   front_ = Front{front.end.entry, save_front(front, context)};
 }
 
@@ -450,8 +456,8 @@ bool Group::may_reopen(const Context& context) {
   return true;
 }
 
-// While no other snapshot is on its way. One of those here that is of this log is installed as if it had been brought; else what could
-// not be opened is tried again, and a new catch-up goes by what comes of that.
+// While no other snapshot is on its way. One of those here that is of this log is installed as if it had been brought, when history has
+// again what the log can give it; else what could not be opened is tried again, and a new catch-up goes by what comes of that.
 void Group::turn_to_own_files(Context& context) {
   if ((catch_up_ && catch_up_->has_begun()) || !may_reopen(context)) return;
   const std::vector<segments::FileName> useless = useless_snapshots(context.archive, id_);
@@ -464,8 +470,15 @@ void Group::turn_to_own_files(Context& context) {
       continue;
     if (last.index > reached && may_open_more) break;  // the log would go, and is not packed
     note(NoteMark{"group.returns_to_its_own_snapshot"}, context);
-    catch_up_.emplace(context.stamp, id_, options_.compactor, last.index, own.end, own);
-    return install(context);
+    const segments::Position history = context.archive.reach(id_);
+    const bool packs_first = history.entry.index >= core_.base().index && history.entry.index < last.index;
+    catch_up_.emplace(context.stamp, id_, options_.compactor, last.index, packs_first ? history : own.end,
+                      own);
+    if (!packs_first) return install(context);
+    note(NoteMark{"group.packs_its_log_again"}, context);
+    setbacks_.skipped = true;
+    ask_at_ = context.now.monotonic;
+    return;
   }
   if (context.archive.reopen(id_, Index(UINT64_MAX), context.out.disk)) catch_up_.reset();
 }
@@ -497,8 +510,8 @@ bool Group::make_way_for_snapshot(Index last, Context& context) {
 // After a catch-up that has failed.
 void Group::remove_brought_snapshots(Context& context) {
   for (const segments::Summary& snapshot : usable_snapshots(context)) {
-    const bool was_here =
-        !compactor_ && (catch_up_->replaces() || snapshot.name() != catch_up_->snapshot().name());
+    const bool is_new = !catch_up_->found_snapshot() && !catch_up_->replaces();
+    const bool was_here = !compactor_ && !(is_new && snapshot.name() == catch_up_->snapshot().name());
     if (snapshot.end.entry.index > state_.applied() && !was_here)
       context.archive.remove(snapshot.name(), context.out.disk);
   }

@@ -1,5 +1,6 @@
 // Mending: what is damaged of a group on this node's disk is looked for, and made whole again (group.h, mender.h).
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "io/ports/assert.h"
@@ -64,11 +65,14 @@ void Group::mend(Context& context) {
   send({to, {}, {}, {id_, core_.term(), core_.options().incarnation, *question}}, context);
 }
 
+bool Group::can_mend_from_log(Index entry) const {
+  return entry >= core_.first_index() && entry <= state_.applied() && core_.fault_at(entry) == nullptr;
+}
+
 // Of what the segment lacks, the next entry, if it can be read in the log still.
 std::optional<Index> Group::next_from_log() const {
   const std::optional<Index> next = mender_->wanted_of_log();
-  const bool here = next && *next >= core_.first_index() && *next <= state_.applied();
-  return here && core_.fault_at(*next) == nullptr ? next : std::nullopt;
+  return next && can_mend_from_log(*next) ? next : std::nullopt;
 }
 
 // A slice of it, as far as it is at hand.
@@ -83,6 +87,26 @@ bool Group::mend_from_log(Context& context) {
     bytes += entry->identity.size + sizeof(EntryIdentity);
   }
   return bytes > 0;
+}
+
+// History lacks some of the log's entries up to this one that are not dropped. A damaged one counts: by its identity another log's copy is
+// known to be the committed one.
+bool Group::has_last_copies(Index last, const Context& context) const {
+  if (context.archive.holds(id_, core_.first_index(), last)) return false;
+  const auto entries = std::views::iota(core_.first_index().value, last.value + 1);
+  const auto needed = std::ranges::partition_point(
+      entries, [&](std::uint64_t entry) { return is_before_low_water(Index(entry), context); });
+  return needed != entries.end() && !context.archive.holds(id_, Index(*needed), last);
+}
+
+// Among the transactions, if a state says so and the log can give its first entry to the mender.
+std::optional<segments::Position> Group::place_of_log(const Context& context) const {
+  if (!can_mend_from_log(core_.first_index())) return std::nullopt;
+  if (core_.base() == EntryId()) return segments::Position();
+  for (const segments::Summary& state : context.archive.files(id_, segments::FileKind::snapshot)) {
+    if (state.end.entry == core_.base()) return state.end;
+  }
+  return std::nullopt;
 }
 
 // Whoever brings a whole new history does not need the old one mended.
@@ -101,10 +125,12 @@ void Group::look_for_damage(Context& context) {
   if (!context.archive.has_unopened(id_, segments::FileKind::segment)) mend_at_ = io::kNever;
   remove_needless_damage(context);
   give_up_damaged_snapshots(context);
+  if (std::exchange(front_waits_, false)) choose_front(false, context);
   const TxnId mark = context.cluster == nullptr ? TxnId(UINT64_MAX) : low_water(context.cluster);
   const std::uint64_t draw =
       io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
-  const auto what = next_mending(context.archive, id_, written, mark, mend_behind_, draw);
+  const auto what =
+      next_mending(context.archive, id_, written, mark, mend_behind_, draw, place_of_log(context));
   if (!what) {
     const bool has_passed_some = std::exchange(mend_behind_, {}) != MendingPlace();
     // Of what precedes the first transaction nobody may have anything left (is_empty_and_gone): for an end of that, one round will do.

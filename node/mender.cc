@@ -35,6 +35,7 @@ struct MendingSearch {
   Position written;
   TxnId low_water;
   std::uint64_t draw;
+  std::optional<Position> log;
   std::vector<segments::Summary> files = archive.files(group, FileKind::segment);
   std::vector<segments::Damage> damages = archive.damages(group);
 
@@ -72,7 +73,7 @@ std::optional<Mending> MendingSearch::front(Index behind) const {
   if (files.empty() || files.front().begin.next_id <= low_water) return std::nullopt;
   auto what = lacking(Index(1), files.front().begin.entry.index, behind);
   if (!what) return std::nullopt;
-  what->begin.reset();
+  if (!log || what->begin != log || log->next_id < low_water) what->begin.reset();
   what->low_water = low_water;
   return what;
 }
@@ -85,7 +86,9 @@ std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index beh
   what.is_gap = cause == nullptr || archive.free(cause->file);
   what.may_be_whole = !what.is_gap && cause->problem == segments::Problem::unreadable;
   if (first <= behind && !what.is_gap) return std::nullopt;
-  if (first <= behind) what.first = behind + 1 + draw % (last - behind);
+  const bool log_is_ahead = log && behind <= log->entry.index && log->entry.index < last;
+  if (first <= behind) what.first = log_is_ahead ? log->entry.index + 1 : behind + 1 + draw % (last - behind);
+  if (log && what.first == log->entry.index + 1) what.begin = log;
   if (what.first == Index(1)) what.begin = Position{};
   if (last == written.entry.index) what.end = written;
   for (const segments::Summary& file : files) {
@@ -98,9 +101,10 @@ std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index beh
 }  // namespace
 
 std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group, const Position& written,
-                                    TxnId low_water, MendingPlace behind, std::uint64_t draw) {
+                                    TxnId low_water, MendingPlace behind, std::uint64_t draw,
+                                    const std::optional<Position>& log) {
   if (archive.is_busy(group)) return std::nullopt;
-  const MendingSearch search{archive, group, written, low_water, draw};
+  const MendingSearch search{archive, group, written, low_water, draw, log};
   if (auto what = search.damage(behind.entry)) {
     if (!what->is_gap) what->needed_from = low_water;
     return what;

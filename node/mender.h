@@ -5,6 +5,9 @@
 // with damage of their own can make it worse. Nothing of what comes is believed: blocks and payloads must hold their checksums,
 // follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
+// A log does not let go of entries that history lacks before they are mended, unless it holds up the journal (Group::choose_front).
+// A catch-up has rules of its own for that (catch_up.h).
+//
 // Nodes cut their history in different places, so others may have dropped the front of the segment that holds the low-water mark. Then
 // its rest is made anew under a name of its own, and the old file goes (is_superseded). Likewise if they lack what precedes the first
 // transaction.
@@ -43,10 +46,12 @@ struct MendingPlace {
 // What to make anew next: the first segment of the group that has damage, or the first gap. `written`: history reaches so far,
 // says whoever wrote it; nothing behind that is mended. `low_water`: it begins there or earlier, unless something is lost. If `behind` lies in a gap, the rest of that
 // comes next, from a place that `draw` chooses: O(log entries) tries are expected to find where a loss ends, and each round tries
-// other places. nullopt: nothing that others could help with.
+// other places. `log`: where the node's log begins, if that
+// can be read; such a place is tried first. nullopt: nothing that others could help with.
 [[nodiscard]] std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group,
                                                   const segments::Position& written, TxnId low_water,
-                                                  MendingPlace behind = {}, std::uint64_t draw = 0);
+                                                  MendingPlace behind = {}, std::uint64_t draw = 0,
+                                                  const std::optional<segments::Position>& log = {});
 
 class Mender {
  public:

@@ -140,6 +140,39 @@ TEST(Scenarios, HistoryThatRotsComesBackBeforeAnybodyAsks) {
   });
 }
 
+// Three transactions, each in a segment of its own, of which the logs have the last one. Every node loses the segment of that, and
+// one that nobody can mend, which its mender asks for first.
+void leave_last_copies_in_logs(Cluster& cluster, Client& client, bool and_the_one_between) {
+  for (std::uint64_t i = 0; i < 3; ++i) {
+    commit(client, noise(i));
+    save_everywhere(cluster, client);
+  }
+  for (const std::uint32_t node : {1, 2, 3}) cluster.crash(node);
+  for (const std::uint32_t node : {1, 2, 3}) {
+    ASSERT_GT(cluster.rot_segments(node, true, and_the_one_between ? 2 : 1), 0u);
+    ASSERT_GT(cluster.rot_segments(node, true, 3, 2), 0u);
+    cluster.restart(node);
+  }
+}
+
+// The next saved state let the log go while its mender was busy with older damage.
+TEST(Scenarios, ALogWaitsForTheMender) {
+  for (const bool and_the_one_between : {false, true}) {
+    for_seeds([and_the_one_between](std::uint64_t seed) {
+      Cluster cluster({.seed = seed});
+      expect_run(cluster, [&](Client& client) {
+        leave_last_copies_in_logs(cluster, client, and_the_one_between);
+        const std::uint64_t began = cluster.log_begins(1);
+        commit(client, noise(3));
+        save_everywhere(cluster, client);
+        client.sleep(io::seconds(30));
+        expect_to_read(client, 2, noise(2));
+        EXPECT_GT(cluster.log_begins(1), began) << "it goes when it is not needed any more";
+      });
+    });
+  }
+}
+
 // The others' history began with the first transaction, a node's own before it. Without a low-water mark it wanted all of that, for ever.
 TEST(Scenarios, TheFirstSegmentIsMendedWithoutWhatPrecedesTheFirstTransaction) {
   for_seeds([](std::uint64_t seed) {

@@ -87,6 +87,11 @@ bool can_be_made_again(const segments::BlockHead& block, const raft::Core& core)
   return block.end.entry.index > core.base().index && std::ranges::none_of(core.faults(), is_within);
 }
 
+bool says_that_it_cannot_wait(const node::Note& note) {
+  const auto* mark = std::get_if<node::NoteMark>(&note);
+  return mark != nullptr && std::string_view(mark->name) == "group.log_cannot_wait_for_the_mender";
+}
+
 }  // namespace
 
 std::optional<model::Violation> HistoryWatch::on_step(const node::Node& node, const node::Effects& effects,
@@ -102,6 +107,9 @@ std::optional<model::Violation> HistoryWatch::on_step(const node::Node& node, co
       const auto at = std::ranges::lower_bound(here.entries, fault.index, {}, &Applied::entry);
       if (at != here.entries.end() && at->entry == fault.index) here.entries.erase(at);
     }
+    if (std::exchange(here.lets_go, group->lets_go()) == group->lets_go() || !group->lets_go()) continue;
+    if (std::ranges::any_of(effects.notes, says_that_it_cannot_wait)) continue;
+    if (auto found = decides(*group, *node.archive(), cluster.low_water(id))) return found;
   }
   for (const io::DiskRequest& request : effects.disk.requests()) {
     if (!sim::changes_a_name(request.verb)) continue;
@@ -121,10 +129,13 @@ std::optional<model::Violation> HistoryWatch::on_note(const node::Note& note, co
     Partition& here = partition(applied->group);
     const TxnId first = std::exchange(here.next, applied->next);
     const bool is_base = applied->payload.size() == log::kEntryHeaderBytes;
-    if (first < here.next && !is_base) here.entries.push_back({applied->identity.index, here.next});
+    if (first >= here.next || is_base) return std::nullopt;
+    here.entries.push_back({applied->identity.index, here.next});
+    if (here.known.empty() || here.known.back().entry < applied->identity.index)
+      here.known.push_back(here.entries.back());
   } else if (const auto* booted = std::get_if<node::NoteBooted>(&note)) {
     Partition& here = partition(booted->group);
-    here = {.damaged_to = here.damaged_to};
+    here = {.damaged_to = here.damaged_to, .known = std::move(here.known)};
     abandoned_.clear();
   } else if (const auto* restored = std::get_if<node::NoteRestored>(&note)) {
     partition(restored->group).next = restored->next;
@@ -138,6 +149,7 @@ std::optional<model::Violation> HistoryWatch::on_note(const node::Note& note, co
 std::optional<model::Violation> HistoryWatch::lets_go(GroupId group, Index last, const sim::Disk& disk,
                                                       TxnId mark) {
   Partition& here = partition(group);
+  while (!here.known.empty() && here.known.front().entry <= last) here.known.pop_front();
   std::vector<Index> going;
   for (; !here.entries.empty() && here.entries.front().entry <= last; here.entries.pop_front()) {
     const auto& [entry, next] = here.entries.front();
@@ -157,6 +169,17 @@ std::optional<model::Violation> HistoryWatch::lets_go(GroupId group, Index last,
   }
   return model::violation("history-loss", "a log lets go of what is in no segment; entry ", going.front(),
                           " of group ", group);
+}
+
+std::optional<model::Violation> HistoryWatch::decides(const node::Group& group,
+                                                      const segments::Archive& archive, TxnId mark) {
+  const std::deque<Applied>& known = partition(group.id()).known;
+  const auto first = std::ranges::partition_point(
+      known, [&](const Applied& one) { return one.next <= mark || one.entry < group.core().first_index(); });
+  const auto end = std::ranges::upper_bound(known, group.lets_go().value(), {}, &Applied::entry);
+  if (first >= end || archive.holds(group.id(), first->entry, std::prev(end)->entry)) return std::nullopt;
+  return model::violation("history-loss", "a log does not wait until history has its entries; ", first->entry,
+                          " to ", std::prev(end)->entry, " of group ", group.id());
 }
 
 std::optional<model::Violation> HistoryWatch::on_name(const node::Node& node, const io::DiskRequest& request,

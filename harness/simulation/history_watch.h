@@ -4,11 +4,13 @@
 // - those that a segment has in whole blocks when it is removed are whole in another file of that disk, or behind the beginning of the
 //   node's log and not damaged there. A successor counts as such a file, and must stay from then on;
 // - those that a life has applied and holds durably, and has not found damaged, are in a segment when its log lets go of them. That
-//   one may be damaged, or have gone as such: a log does not wait for the mender.
+//   one may be damaged, or have gone as such;
+// - those that any life has applied are in segments without known damage when its log decides to let go of them: it waits for the mender.
+//   Unless it says that the journal cannot, or a catch-up takes its place.
 //
 // It reads the disk by FORMAT.md, and does not believe the node that a file is damaged: one that cannot be opened just now is whole.
 //
-// Cost: a look at each note and each request to the disk, and 16 bytes for each entry of a log. When a log lets go, the seals of its
+// Cost: a look at each note and each request to the disk, and 32 bytes for each entry of a log. When a log lets go, the seals of its
 // partition; for the removal of a segment that is behind the mark, all of it and of those that overlap it.
 #pragma once
 
@@ -38,8 +40,10 @@ class HistoryWatch {
     TxnId next;  // behind it
   };
   struct Partition {
-    Index
-        damaged_to{};  // the furthest that a segment reached which has gone with damage; all else is of this life
+    Index damaged_to{};           // the furthest that a segment reached which has gone with damage
+    std::deque<Applied> known{};  // as `entries`, but also of earlier lives, and damaged ones
+    // All else is of this life.
+    std::optional<Index> lets_go{};  // as last seen
     Index durable{};  // when it was last seen without a catch-up, which decides by what is durable
     TxnId next{};
     std::deque<Applied> entries{};  // of its log, with transactions
@@ -49,6 +53,8 @@ class HistoryWatch {
   std::optional<model::Violation> on_note(const node::Note& note, const sim::Disk& disk,
                                           const cluster::ClusterState& cluster);
   std::optional<model::Violation> lets_go(GroupId group, Index last, const sim::Disk& disk, TxnId mark);
+  std::optional<model::Violation> decides(const node::Group& group, const segments::Archive& archive,
+                                          TxnId mark);
   std::optional<model::Violation> on_name(const node::Node& node, const io::DiskRequest& request,
                                           const sim::Disk& disk, const cluster::ClusterState& cluster);
   std::optional<model::Violation> removes(const node::Group& group, const segments::Archive& archive,
