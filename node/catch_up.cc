@@ -124,7 +124,8 @@ bool CatchUp::begin_snapshot(const ArchiveReply& reply, DiskQueue& out) {
                      head.last.term.value > 0 && configuration && configuration->index <= head.last.index &&
                      head.blocks > 0 && head.blocks <= segments::kBlocksMax &&
                      head.raw_bytes >= head.blocks &&
-                     head.raw_bytes <= std::uint64_t{head.blocks} * segments::kRawBytesMax;
+                     head.raw_bytes <= std::uint64_t{head.blocks} * segments::kRawBytesMax &&
+                     segments::are_term_ends(head.term_ends, head.last);
   if (!sound) return false;
   snapshot_ = {};
   snapshot_.kind = segments::FileKind::snapshot;
@@ -132,6 +133,7 @@ bool CatchUp::begin_snapshot(const ArchiveReply& reply, DiskQueue& out) {
   snapshot_.end = {head.last, head.next_id, head.time};
   snapshot_.configuration = head.configuration;
   snapshot_.digest = head.digest;
+  snapshot_.term_ends = head.term_ends;
   snapshot_.blocks = head.blocks;
   snapshot_.raw_bytes = head.raw_bytes;
   make_snapshot_file();
@@ -144,7 +146,8 @@ bool CatchUp::begin_snapshot(const ArchiveReply& reply, DiskQueue& out) {
 }
 
 void CatchUp::make_snapshot_file() {
-  const segments::SnapshotFacts facts{group_, snapshot_.end, snapshot_.configuration, snapshot_.digest};
+  const segments::SnapshotFacts facts{group_, snapshot_.end, snapshot_.configuration, snapshot_.digest,
+                                      snapshot_.term_ends};
   snapshot_file_.emplace(stamp_, facts, segments::bound_of(snapshot_), options_.writer, replaces_);
 }
 
@@ -214,6 +217,7 @@ void CatchUp::take_ahead(const ArchiveReply& reply) {
 
 std::vector<EntryId> CatchUp::landmarks() const {
   std::vector<EntryId> all = ahead_.landmarks;
+  all.insert(all.end(), snapshot_.term_ends.begin(), snapshot_.term_ends.end());
   all.push_back(snapshot_.end.entry);
   return all;
 }

@@ -11,10 +11,11 @@
 //
 // The log here may have the last copy of what others cannot bring. So once somebody has failed to, history is taken from it as far
 // as that goes, and the snapshot alone does not do while more of it waits behind a damaged entry (group_history.cc). A restart forgets
-// what is committed; any later committed entry of the same term says it again (Raft §5.3). The log still goes with last copies
-// - if others can read no such entry close behind them, nor the one that follows it;
+// what is committed; any later committed entry of the same term says it again (Raft §5.3), and a snapshot names the last ones of
+// kTermEndsMax terms. The log still goes with last copies
+// - of a term that the snapshot does not name, if others can read no such entry close behind them, nor the one that follows it;
 // - behind a damaged entry, if the history of whoever answers begins later: a node that is behind cannot know that it is not dropped;
-// - if a restart finds a snapshot that was brought, and fits that log.
+// - if a restart finds a snapshot that was brought, and fits that log, and the log cannot wait for the mender (mender.h).
 //
 // Memory: an answer, and what WriterOptions allows to wait for the disk.
 #pragma once
@@ -72,7 +73,7 @@ class CatchUp {
   // snapshot, and then back by halves, since its term may end in between. Once for each next_entry(). True until that has ended.
   // Requires brings_history().
   bool look_ahead();
-  // Entries that are committed: the snapshot's last one, and those at both ends of the blocks that the last such search has found.
+  // Entries that are committed: the snapshot's last one and its ends of terms, and those at both ends of the blocks that the last such search has found.
   [[nodiscard]] std::vector<EntryId> landmarks() const;
   // The next entry, committed, out of the log here. Requires that the question is for it.
   void take(const Entry& entry, DiskQueue& out);

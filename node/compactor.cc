@@ -40,6 +40,8 @@ Compactor::Compactor(const journal::Stamp& stamp, GroupId group, const Compactor
       options_(options),
       state_(std::move(start.state)),
       configuration_(std::move(start.configuration)),
+      term_ends_(std::move(start.term_ends)),
+      applied_(start.last),
       written_(start.written),
       snapshot_bytes_(start.snapshot_bytes) {
   REEL_ASSERT(written_.entry.index >= state_.log.applied());
@@ -100,6 +102,11 @@ void Compactor::give_up(DiskQueue& out) {
 std::expected<void, std::string_view> Compactor::apply(const Entry& entry) {
   if (auto applied = state_.apply(entry.identity, entry.payload.span()); !applied) return applied;
   state_.log.forget_before(entry.identity.index + 1);  // nobody asks this one where a transaction lies
+  if (applied_ != EntryId() && applied_.term != entry.identity.term) {
+    if (term_ends_.size() >= kTermEndsMax) term_ends_.erase(term_ends_.begin());
+    term_ends_.push_back(applied_);
+  }
+  applied_ = entry.identity.id();
   if (entry.identity.kind == EntryKind::configuration) {
     auto configuration = raft::decode_configuration(entry.payload.span());
     if (!configuration) return std::unexpected("a configuration that cannot be read");
@@ -123,7 +130,7 @@ void Compactor::begin_snapshot(DiskQueue& out) {
 
 void Compactor::start_snapshot(DiskQueue& out) {
   const segments::SnapshotFacts facts{group_, written_, encode_configuration_at(configuration_),
-                                      state_.log.digest()};
+                                      state_.log.digest(), term_ends_};
   const segments::WriterOptions writer = segments::options_for_stream(saver_->bytes_bound(), options_.writer);
   snapshot_.emplace(stamp_, facts, segments::bound_of_stream(saver_->bytes_bound(), writer), writer,
                     replaces_);

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "node/knob.h"
+#include "node/message.h"
 #include "node/raft/raft.h"
 #include "node/segments/writer.h"
 #include "node/state_snapshot.h"
@@ -57,6 +58,8 @@ class Compactor {
     raft::ConfigurationAt configuration;  // in force there
     segments::Position written;           // where the last segment ends; at the state, or behind it
     std::uint64_t snapshot_bytes = 0;     // of the one that the state came from
+    std::vector<EntryId> term_ends{};     // likewise
+    EntryId last{};                       // of the state
   };
   Compactor(const journal::Stamp& stamp, GroupId group, const CompactorOptions& options, Start start);
 
@@ -102,6 +105,8 @@ class Compactor {
   CompactorOptions options_;
   PartitionState state_;
   raft::ConfigurationAt configuration_;
+  std::vector<EntryId> term_ends_;  // the latest ones before the term of `applied_`
+  EntryId applied_;                 // by the trailing state
   segments::Position written_;
   Phase phase_ = Phase::idle;
   Index last_;         // that is taken now

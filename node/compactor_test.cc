@@ -130,6 +130,22 @@ TEST(Compactor, WhatLeavesTheLogIsHistoryAndState) {
   EXPECT_EQ(loaded.log.next_id(), partition.state.next_id());
 }
 
+// Could a snapshot name another entry than the last one of a term, or ever more of them?
+TEST(Compactor, ASnapshotNamesTheEndsOfTheLatestTerms) {
+  Partition partition;
+  for (const std::size_t more : {5, 20, 9 * int{kTermEndsMax}}) {
+    partition.grow(more);
+    partition.compact(true);
+    std::vector<EntryId> ends;
+    for (std::size_t i = 1; i < partition.entries.size(); ++i) {
+      const EntryId before = partition.entries[i - 1].identity.id();
+      if (before.term != partition.entries[i].identity.term) ends.push_back(before);
+    }
+    if (ends.size() > kTermEndsMax) ends.erase(ends.begin(), ends.end() - kTermEndsMax);
+    EXPECT_EQ(partition.shelf.archive.files(kGroup, FileKind::snapshot).back().term_ends, ends);
+  }
+}
+
 // Could a small addition to a large state have all of it written again?
 TEST(Compactor, SavesTheStateWhenEnoughWasAdded) {
   Partition partition;
@@ -193,8 +209,8 @@ ArchiveReply answer(Shelf& shelf, const ArchiveRequest& request, std::size_t blo
     if (one.end.entry.index < request.index) return reply;
     reply.index = one.end.entry.index;
     if (request.block == 0) {
-      reply.head = SnapshotHead{one.end.entry, one.end.next_id, one.end.time, one.configuration,
-                                one.digest,    one.blocks,      one.raw_bytes};
+      reply.head = SnapshotHead{one.end.entry, one.end.next_id, one.end.time,  one.configuration,
+                                one.digest,    one.blocks,      one.raw_bytes, one.term_ends};
     }
     for (std::uint32_t i = request.block; i < one.blocks && reply.blocks.size() < blocks_max; ++i)
       reply.blocks.push_back(*shelf.read_stored(one.name(), i));
@@ -250,7 +266,21 @@ TEST(CatchUp, BringsTheStateAndTheHistoryUpToIt) {
     expect_history(follower.shelf, leader.entries, Index(1));
     EXPECT_EQ(follower.shelf.archive.end(kGroup)->entry, leader.entries.back().identity.id());
     EXPECT_EQ(load(follower.shelf).log.digest(), leader.state.digest());
+    EXPECT_EQ(follower.shelf.archive.files(kGroup, FileKind::snapshot).back().term_ends,
+              leader.shelf.archive.files(kGroup, FileKind::snapshot).back().term_ends);
   }
+}
+
+// Could another node's ends of terms that are none stop this one?
+TEST(CatchUp, BelievesNoEndsOfTermsThatCannotBe) {
+  Partition leader;
+  leader.grow(20);
+  leader.compact(true);
+  Shelf shelf;
+  CatchUp catch_up(segments::kTestStamp, kGroup, leader.options, Index(1), {}, std::nullopt);
+  ArchiveReply reply = answer(leader.shelf, catch_up.question().value(), 1);
+  reply.head->term_ends.push_back(reply.head->last);
+  EXPECT_FALSE(catch_up.take(kOther, reply, shelf.queue));
 }
 
 // Could a restart in the middle of it cost what had come, or mix two states?
@@ -764,6 +794,23 @@ TEST(Mender, LeavesWhatIsYetToBePackedAlone) {
   Shelf shelf{journal::TestDisk(image)};
   EXPECT_TRUE(next_mending(shelf.archive, kGroup, nodes.written, TxnId()));
   EXPECT_FALSE(next_mending(shelf.archive, kGroup, files[0].end, TxnId()));
+}
+
+// Of a gap that nobody else can fill, could the part that the log has wait for a lucky draw, or for a place that only others know?
+TEST(Mender, BeginsWhereTheLogDoes) {
+  Damaged nodes(3);
+  const auto files = nodes.follower.shelf.archive.files(kGroup, FileKind::segment);
+  journal::TestDisk::Image image = nodes.follower.shelf.disk.image();
+  for (const segments::Summary& file : std::span(files).first(2)) image.erase(text_of(file.name()));
+  const Shelf shelf{journal::TestDisk(image)};
+  const auto next = [&](const segments::Position& log, Index behind, TxnId low_water) {
+    return next_mending(shelf.archive, kGroup, nodes.written, low_water, {.in_front = behind}, 0, log)
+        .value();
+  };
+  EXPECT_EQ(next({}, Index(), TxnId()).begin, segments::Position());
+  EXPECT_EQ(next({}, Index(), TxnId(1)).begin, std::nullopt) << "retention would drop that again";
+  EXPECT_EQ(next(files[1].begin, Index(), TxnId()).first, Index(1)) << "others are asked for all of it first";
+  EXPECT_EQ(next(files[1].begin, Index(1), TxnId()).begin, files[1].begin);
 }
 
 // Segments may overlap. Could a block of one that goes on behind the end of another make each try at that one fail?

@@ -122,6 +122,7 @@ struct Context {
   std::uint32_t& compactions;            // that are under way
   std::optional<GroupId>
       pinned;              // whose entries keep the journal above its budget, or what is full or damaged
+  bool lacks_room;         // and it is not for damage alone that they are to go
   bool lacks_space;        // what is left of the journal is not for clients
   DiskPatience& patience;  // with this node's disk
   ArchivePace& pace;       // of what is brought to other nodes
@@ -482,6 +483,7 @@ class Group {
   bool begin_compaction(Context& context);
   bool hand_over(Context& context);
   void keep_sealed(const std::vector<segments::Seal>& sealed, Context& context);
+  bool makes_room(const Context& context) const;
   void choose_front(bool newest, Context& context);
   std::size_t states_kept(const std::vector<segments::Summary>& snapshots, const Context& context) const;
   bool is_settled(const segments::Summary& snapshot, const Context& context) const;

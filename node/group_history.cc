@@ -29,6 +29,12 @@ std::vector<segments::FileName> useless_snapshots(const segments::Archive& archi
   return useless;
 }
 
+// A seal has room for more than a message, and may be anybody's.
+std::vector<EntryId> latest_terms(std::span<const EntryId> ends) {
+  ends = ends.last(std::min<std::size_t>(ends.size(), kTermEndsMax));
+  return {ends.begin(), ends.end()};
+}
+
 // Of a writer that has failed. `replaces`: it made its snapshot as a successor.
 void keep_leftover(segments::Archive& archive, const segments::FileName& name, bool replaces) {
   if (replaces && name.kind == segments::FileKind::snapshot) return archive.add_stray(name);
@@ -101,7 +107,8 @@ void Group::take_state(PartitionState live, PartitionState trailing, const segme
     written = *end;
   compactor_ = std::make_unique<Compactor>(
       context.stamp, id_, options_.compactor,
-      Compactor::Start{std::move(trailing), std::move(*configuration), written, snapshot.raw_bytes});
+      Compactor::Start{std::move(trailing), std::move(*configuration), written, snapshot.raw_bytes,
+                       snapshot.term_ends, snapshot.end.entry});
   uncompacted_bytes_ = 0;
   for (Index i = snapshot.end.entry.index + 1; i <= state_.applied(); ++i)
     uncompacted_bytes_ += core_.at(i)->size;
@@ -162,9 +169,14 @@ std::pair<Index, std::uint64_t> Group::next_compaction(Index end) const {
   return {last, std::min(bytes, uncompacted_bytes_)};
 }
 
+// For the journal. A file of that which is only damaged waits with the log for the mender.
+bool Group::makes_room(const Context& context) const {
+  return context.pinned == id_ && (context.lacks_room || !front_waits_);
+}
+
 // In most turns there is none.
 bool Group::has_reason_to_compact(const Context& context) const {
-  return context.pinned == id_ || saves_anew_ || saves_now_ || has_enough_to_pack() || trims_to_ != Index() ||
+  return makes_room(context) || saves_anew_ || saves_now_ || has_enough_to_pack() || trims_to_ != Index() ||
          options_.rare.armed(rare_place("group.compacts_early"));
 }
 
@@ -181,7 +193,7 @@ bool Group::begin_compaction(Context& context) {
   // History may grow by what is being opened again.
   if (context.archive.is_busy(id_) && has_unopened_ahead(context)) return false;
   compactor_->skip_to(context.archive.reach(id_));
-  const bool pins = context.pinned == id_;
+  const bool pins = makes_room(context);
   const bool all = pins || saves_anew_ || saves_now_;
   const bool enough = has_enough_to_pack();
   const std::optional<Index> trim = all ? std::nullopt : next_trim(context);
@@ -279,12 +291,10 @@ void Group::choose_front(bool newest, Context& context) {
   // One that came from elsewhere may be ahead of the state that trails, which needs the log up to there.
   if (last > compactor_->written().entry.index || last >= compactor_->next())
     return note(NoteMark{"group.log_waits_for_its_state"}, context);
-  if (has_last_copies(last, context)) {
-    front_waits_ = !newest;
-    note(NoteMark{newest ? "group.log_cannot_wait_for_the_mender" : "group.log_waits_for_the_mender"},
-         context);
-    if (front_waits_) return;
-  }
+  const bool has_last = has_last_copies(last, context);
+  front_waits_ = has_last && !(newest && context.lacks_room);
+  if (front_waits_) return note(NoteMark{"group.log_waits_for_the_mender"}, context);
+  if (has_last) note(NoteMark{"group.log_cannot_wait_for_the_mender"}, context);
   front_ = Front{front.end.entry, save_front(front, context)};
 }
 
@@ -789,8 +799,9 @@ bool Group::add_snapshot(ArchiveReply& reply, Context& context) {
   }
   reply.index = found->end.entry.index;
   if (reply.block == 0) {
-    reply.head = SnapshotHead{found->end.entry, found->end.next_id, found->end.time, found->configuration,
-                              found->digest,    found->blocks,      found->raw_bytes};
+    reply.head =
+        SnapshotHead{found->end.entry, found->end.next_id, found->end.time,  found->configuration,
+                     found->digest,    found->blocks,      found->raw_bytes, latest_terms(found->term_ends)};
   }
   const std::uint64_t bytes_max = context.pace.answer_bytes(context.now.monotonic);
   std::uint64_t bytes = 0;

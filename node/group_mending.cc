@@ -125,7 +125,7 @@ void Group::look_for_damage(Context& context) {
   if (!context.archive.has_unopened(id_, segments::FileKind::segment)) mend_at_ = io::kNever;
   remove_needless_damage(context);
   give_up_damaged_snapshots(context);
-  if (std::exchange(front_waits_, false)) choose_front(false, context);
+  if (std::exchange(front_waits_, false)) choose_front(context.pinned == id_, context);
   const TxnId mark = context.cluster == nullptr ? TxnId(UINT64_MAX) : low_water(context.cluster);
   const std::uint64_t draw =
       io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});

@@ -5,7 +5,7 @@
 // with damage of their own can make it worse. Nothing of what comes is believed: blocks and payloads must hold their checksums,
 // follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
-// A log does not let go of entries that history lacks before they are mended, unless it holds up the journal (Group::choose_front).
+// A log does not let go of entries that history lacks before they are mended, unless the journal lacks room (Group::choose_front).
 // A catch-up has rules of its own for that (catch_up.h).
 //
 // Nodes cut their history in different places, so others may have dropped the front of the segment that holds the low-water mark. Then

@@ -68,8 +68,10 @@ Context Node::context(const io::Now& now, Effects& out) {
   if (journal_->is_pressed(options_.journal_bytes_max)) pinned = journal_->pinned_by();
   const cluster::ClusterState* cluster = groups_.empty() ? nullptr : &groups_.front()->coordinator()->state();
   const io::Now agreed{now.monotonic, clock_.time(now), now.wall_error};
-  return Context{agreed, out,          *journal_, *hard_states_, *manifest_, *archive_, cluster, compactions_,
-                 pinned, lacks_space_, patience_, pace_,         findings_,  stamp_,    seed_};
+  const bool lacks_room = pinned && journal_->lacks_room(options_.journal_bytes_max);
+  return Context{agreed,  out,          *journal_, *hard_states_, *manifest_,   *archive_,
+                 cluster, compactions_, pinned,    lacks_room,    lacks_space_, patience_,
+                 pace_,   findings_,    stamp_,    seed_};
 }
 
 Group* Node::find(GroupId id) {

@@ -173,6 +173,37 @@ TEST(Scenarios, ALogWaitsForTheMender) {
   }
 }
 
+// Could a log that waits for what nobody has fill the disk, with its journal or with states?
+TEST(Scenarios, ALogThatWaitsInVainGivesWayToAFullJournal) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .journal_writes = 32, .journal_bytes = 4u << 20});
+    expect_run(cluster, [&](Client& client) {
+      for (std::uint64_t i = 0; i < 2; ++i) {
+        commit(client, noise(i));
+        save_everywhere(cluster, client);
+      }
+      const std::uint64_t began = cluster.log_begins(1);
+      cluster.crash(1);
+      ASSERT_GT(cluster.rot(1, noise(1).substr(100, 20)), 0u);
+      commit(client, noise(2));
+      save_everywhere(cluster, client);
+      for (const std::uint32_t node : {2, 3}) ruin_a_segment(cluster, node, 1);
+      ruin_a_segment(cluster, 1, 0);
+      commit(client, noise(3));
+      save_everywhere(cluster, client);
+      ASSERT_GT(cluster.rot(1, "REELIDNT"), 0u);  // so its journal would like to leave these files
+      client.sleep(io::seconds(10));
+      ASSERT_EQ(cluster.log_begins(1), began) << cluster.inspect(1);
+      const std::uint64_t saved = cluster.seen("group.snapshot_saved");
+      for (std::uint64_t i = 4; cluster.log_begins(1) == began; ++i) {
+        ASSERT_LT(i, 1000u);
+        ASSERT_NO_FATAL_FAILURE(commit(client, noise(i)));
+      }
+      EXPECT_LE(cluster.seen("group.snapshot_saved"), saved + 9);
+    });
+  });
+}
+
 // The others' history began with the first transaction, a node's own before it. Without a low-water mark it wanted all of that, for ever.
 TEST(Scenarios, TheFirstSegmentIsMendedWithoutWhatPrecedesTheFirstTransaction) {
   for_seeds([](std::uint64_t seed) {

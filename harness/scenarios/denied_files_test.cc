@@ -177,28 +177,38 @@ TEST(Scenarios, ALogStaysForAStateOfItsOwnUntilItsSegmentsOpen) {
   });
 }
 
-// When its later state could be opened again, a node let its log go, although the segment of those entries was ruined.
+// Every node has transaction 1 in its log alone, and of its states only the one behind that, which it cannot open.
+void leave_states_beyond_history(Cluster& cluster, Client& client) {
+  for (std::uint64_t i = 0; i < 2; ++i) {
+    commit(client, noise(i));
+    save_everywhere(cluster, client);
+  }
+  for (const std::uint32_t node : {1, 2, 3}) cluster.crash(node);
+  for (const std::uint32_t node : {1, 2, 3}) {
+    ASSERT_GT(cluster.rot_snapshots(node, true, SIZE_MAX, 1), 0u);
+    ASSERT_GT(cluster.rot_segments(node, true, 1), 0u);
+    cluster.deny_snapshots(node);
+    cluster.restart(node);
+  }
+  client.sleep(kSoon);
+}
+
+// When that state could be opened again, a node let its log go. And a disk that has no room at first must not cost the state.
 TEST(Scenarios, ALogIsPackedAgainBeforeAStateOfItsOwnTakesItsPlace) {
-  for_seeds([](std::uint64_t seed) {
-    Cluster cluster({.seed = seed});
-    expect_run(cluster, [&](Client& client) {
-      for (std::uint64_t i = 0; i < 2; ++i) {
-        commit(client, noise(i));
-        save_everywhere(cluster, client);
-      }
-      for (const std::uint32_t node : {1, 2, 3}) cluster.crash(node);
-      for (const std::uint32_t node : {1, 2, 3}) {
-        ASSERT_GT(cluster.rot_snapshots(node, true, SIZE_MAX, 1), 0u);
-        ASSERT_GT(cluster.rot_segments(node, true, 1), 0u);
-        cluster.deny_snapshots(node);
-        cluster.restart(node);
-      }
-      client.sleep(kSoon);
-      deny_everywhere(cluster, &Cluster::deny_snapshots, false);
-      client.sleep(kSoon);
-      expect_to_read(client, 1, noise(1));
+  for (const bool full : {false, true}) {
+    for_seeds([full](std::uint64_t seed) {
+      Cluster cluster({.seed = seed});
+      expect_run(cluster, [&](Client& client) {
+        leave_states_beyond_history(cluster, client);
+        for (const std::uint32_t node : {1, 2, 3}) cluster.fill_disk(node, full);
+        deny_everywhere(cluster, &Cluster::deny_snapshots, false);
+        client.sleep(kSoon);
+        for (const std::uint32_t node : {1, 2, 3}) cluster.fill_disk(node, false);
+        client.sleep(kSoon);
+        expect_to_read(client, 1, noise(1));
+      });
     });
-  });
+  }
 }
 
 // Nodes 1 and 2 have transaction 2, the one in its history and the other in its log. Nobody can open a segment.

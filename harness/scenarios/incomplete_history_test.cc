@@ -131,6 +131,36 @@ TEST(Scenarios, TheFirstBlockBehindTheDamageTellsWhatIsCommitted) {
   });
 }
 
+// The end of the term was lost with the rest, so nothing that others could read said that the last copy is committed.
+TEST(Scenarios, ASnapshotTellsWhatIsCommitted) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t first = next_leader(cluster, client);
+      const std::uint32_t behind = cluster.follower(1), second = cluster.follower(2);
+      for (std::uint64_t i = 0; i < 10; ++i) commit(client, noise(i));
+      expect_agreement(cluster, client, 3);
+      cluster.crash(behind);
+      ASSERT_TRUE(client.transfer(second));
+      (void)next_leader(cluster, client, first);
+      for (std::uint64_t i = 10; i < 12; ++i) {
+        commit(client, noise(i));
+        save_everywhere(cluster, client);
+      }
+      for (const std::uint32_t each : {first, second}) cluster.crash(each);
+      for (const std::uint32_t each : {first, second}) {
+        ASSERT_GT(cluster.rot_segments(each, false, 2, 1), 0u);
+        cluster.restart(each);
+      }
+      commit(client, noise(12));  // what follows a start knows the ends of terms before it
+      save_everywhere(cluster, client);
+      cluster.restart(behind);
+      wait_for(client, [&] { return cluster.applied(behind) == 13; });
+      expect_noise(client, 0, 10);
+    });
+  });
+}
+
 // Whoever was asked had no older history, which passed for dropped: the log that had it was given up.
 TEST(Scenarios, WhatAnotherNodeLacksIsNotDropped) {
   for_seeds([](std::uint64_t seed) {

@@ -6,7 +6,7 @@
 // - those that a life has applied and holds durably, and has not found damaged, are in a segment when its log lets go of them. That
 //   one may be damaged, or have gone as such;
 // - those that any life has applied are in segments without known damage when its log decides to let go of them: it waits for the mender.
-//   Unless it says that the journal cannot, or a catch-up takes its place.
+//   Unless it says that it cannot, or a catch-up takes its place.
 //
 // It reads the disk by FORMAT.md, and does not believe the node that a file is damaged: one that cannot be opened just now is whole.
 //

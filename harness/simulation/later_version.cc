@@ -7,6 +7,7 @@
 #include "harness/simulation/disk_survey.h"
 #include "node/journal/page_table.h"
 #include "node/journal/sector.h"
+#include "node/segments/format.h"
 
 namespace reel::harness {
 namespace {
@@ -29,7 +30,8 @@ std::optional<Bytes> of_a_later_version(const Bytes& page) {
   const auto version = io::load<std::uint32_t>(bytes.data() + kVersionAt);
   const auto magic = io::load<std::uint64_t>(bytes.data());
   if (page.empty() || !journal::check_sealed(bytes, kSectorBytes, magic, version)) return std::nullopt;
-  io::store(bytes.data() + kVersionAt, version + 1);
+  const bool is_seal = segments::decode_seal(bytes) || segments::decode_draft(bytes);
+  io::store(bytes.data() + kVersionAt, (is_seal ? segments::kSealVersionWithTermEnds : version) + 1);
   journal::seal(bytes);
   return std::move(sector).freeze();
 }

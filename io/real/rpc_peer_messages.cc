@@ -132,6 +132,8 @@ void write_body(schema::PeerMessage::Builder to, const ArchiveReply& body) {
     head.setDigest(body.head->digest);
     head.setBlocks(body.head->blocks);
     head.setRawBytes(body.head->raw_bytes);
+    if (const auto& ends = body.head->term_ends; !ends.empty())
+      write_ids(head.initTermEnds(static_cast<unsigned>(ends.size())), ends);
   }
   auto blocks = reply.initBlocks(static_cast<unsigned>(body.blocks.size()));
   for (unsigned i = 0; i < blocks.size(); ++i) blocks.set(i, data_of(body.blocks[i]));
@@ -246,10 +248,12 @@ std::expected<ArchiveReply, std::string> read(schema::ArchiveReply::Reader from,
     const auto head = from.getHead();
     if (head.getConfiguration().size() > kSnapshotConfigurationBytesMax)
       return refuse("snapshot has too large a configuration");
+    auto term_ends = read_ids(head.getTermEnds());
+    if (!term_ends) return std::unexpected(term_ends.error());
     body.head = SnapshotHead{read(head.getLast()), TxnId(head.getNextId()),
                              head.getTime(),       memory.share(head.getConfiguration()),
                              head.getDigest(),     head.getBlocks(),
-                             head.getRawBytes()};
+                             head.getRawBytes(),   std::move(*term_ends)};
   }
   const auto blocks = from.getBlocks();
   if (blocks.size() > kArchiveBlocksMax) return refuse("archive reply has too many blocks");
@@ -279,7 +283,9 @@ std::uint64_t words_of(const reel::PeerMessage& message) {
   if (const auto* fetch = std::get_if<FetchRequest>(&message.body)) words += 3 * fetch->wanted.size();
   if (const auto* archive = std::get_if<ArchiveReply>(&message.body)) {
     for (const Bytes& block : archive->blocks) words += 2 + block.size() / sizeof(capnp::word);
-    if (archive->head) words += 16 + archive->head->configuration.size() / sizeof(capnp::word);
+    if (archive->head)
+      words += 16 + archive->head->configuration.size() / sizeof(capnp::word) +
+               2 * archive->head->term_ends.size();
   }
   return words;
 }

@@ -163,6 +163,8 @@ struct SnapshotHead {
   digest @4 :UInt64;       # of the state
   blocks @5 :UInt32;       # of the whole snapshot
   rawBytes @6 :UInt64;     # of all of them, unpacked
+  termEnds @7 :List(EntryId);
+  # Since version 3: the last entries of the latest terms before that of `last`, in order; at most 64.
 }
 
 struct AppendRequest {

@@ -87,6 +87,8 @@ Verdict check_body(const ArchiveReply& reply, Term) {
     return refuse("only a snapshot's first block has a head");
   if (reply.head && reply.head->configuration.size() > kSnapshotConfigurationBytesMax)
     return refuse("snapshot has too large a configuration");
+  if (reply.head && reply.head->term_ends.size() > kTermEndsMax)
+    return refuse("snapshot has too many ends of terms");
   if (reply.blocks.size() > kArchiveBlocksMax) return refuse("archive reply has too many blocks");
   std::uint64_t bytes = 0;
   for (const Bytes& block : reply.blocks) {

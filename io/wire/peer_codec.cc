@@ -16,9 +16,10 @@
 //   7 fetch reply     u32 count, then entries as in an append request
 //   8 snapshot offer  u64 last term, u64 last index
 //   9 archive request flags 1 snapshot;    u64 index, u32 block
-//  10 archive reply   flags 1 snapshot, 2 head; u64 index, u32 block, then the head: u64 last term, u64 last index,
+//  10 archive reply   flags 1 snapshot, 2 head, 4 ends of terms; u64 index, u32 block, then the head: u64 last term, u64 last index,
 //                     u64 next id, u64 time, u64 digest, u32 blocks, u64 raw bytes, u32 bytes of the configuration, which
-//                     are a blob; then u32 count, and of each block u32 bytes, u64 checksum, which are a blob
+//                     are a blob, and the ends of terms as in a fetch request; then u32 count, and of each block u32 bytes,
+//                     u64 checksum, which are a blob
 //  11 term request    nothing
 //  12 term reply      flags 1 remembers; u64 asked
 //  13 reminder        u64 life, u64 term, u64 index
@@ -50,7 +51,9 @@ std::uint8_t flags_of(const FetchRequest&) { return 0; }
 std::uint8_t flags_of(const FetchReply&) { return 0; }
 std::uint8_t flags_of(const SnapshotOffer&) { return 0; }
 std::uint8_t flags_of(const ArchiveRequest& body) { return body.snapshot ? 1 : 0; }
-std::uint8_t flags_of(const ArchiveReply& body) { return (body.snapshot ? 1 : 0) | (body.head ? 2 : 0); }
+std::uint8_t flags_of(const ArchiveReply& body) {
+  return (body.snapshot ? 1 : 0) | (body.head ? 2 : 0) | (body.head && !body.head->term_ends.empty() ? 4 : 0);
+}
 std::uint8_t flags_of(const Reminder&) { return 0; }
 std::uint8_t flags_of(const LowWaterNotice&) { return 0; }
 std::uint8_t flags_of(const TermRequest&) { return 0; }
@@ -137,6 +140,7 @@ void write_body(FieldWriter& out, const ArchiveReply& body) {
     out.u32(body.head->blocks);
     out.u64(body.head->raw_bytes);
     write_blob(out, body.head->configuration);
+    if (!body.head->term_ends.empty()) write_ids(out, body.head->term_ends);
   }
   out.u32(static_cast<std::uint32_t>(body.blocks.size()));
   for (const Bytes& block : body.blocks) write_blob(out, block);
@@ -243,7 +247,10 @@ ArchiveReply read_archive_reply(FieldReader& in, std::uint8_t flags) {
     head.blocks = in.u32();
     head.raw_bytes = in.u64();
     head.configuration = in.checked_blob(kSnapshotConfigurationBytesMax);
+    if ((flags & 4) != 0) head.term_ends = read_ids(in);
   }
+  if ((flags & 4) != 0 && (!body.head || body.head->term_ends.empty()))
+    in.refuse("archive reply announces ends of terms, and has none");
   const std::uint32_t count = in.count(kArchiveBlocksMax, kBlobBytes);
   body.blocks.reserve(count);
   for (std::uint32_t i = 0; i < count && !in.failed(); ++i)
@@ -292,7 +299,7 @@ PeerBody read_body(FieldReader& in, std::uint8_t kind, std::uint8_t flags) {
 }
 
 PeerMessage read_message(FieldReader& in) {
-  constexpr std::uint8_t kFlags[kBodies + 1] = {0, 3, 3, 0, 7, 0, 0, 0, 0, 1, 3, 0, 1, 0, 0};
+  constexpr std::uint8_t kFlags[kBodies + 1] = {0, 3, 3, 0, 7, 0, 0, 0, 0, 1, 7, 0, 1, 0, 0};
   PeerMessage message;
   const std::uint8_t kind = in.u8();
   if (kind == 0 || kind > kBodies) in.refuse("message has an unknown body");

@@ -112,6 +112,7 @@ inline PeerBody sample_body(Draw& draw, std::uint64_t which) {
       if (reply.snapshot) {
         reply.head = SnapshotHead{
             {Term(7), reply.index}, TxnId(draw.u64()), draw.u64(), draw.bytes(99), draw.u64(), 3, draw.u64()};
+        if (reply.head->digest % 2 == 0) reply.head->term_ends = {{Term(2), Index(1)}, {Term(5), Index(4)}};
       }
       for (std::uint64_t i = draw.below(4); i > 0; --i) reply.blocks.push_back(draw.bytes(500));
       return reply;

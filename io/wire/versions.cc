@@ -25,6 +25,9 @@ std::string disagreement(Versions node, Versions caller) {
 bool knows(std::uint32_t version, const PeerMessage& message) {
   if (version < kTellsTime && message.wall.ns != 0) return false;
   if (version < kTellsLowWater && std::holds_alternative<LowWaterNotice>(message.body)) return false;
+  const auto* archive = std::get_if<ArchiveReply>(&message.body);
+  if (version < kTellsTermEnds && archive != nullptr && archive->head && !archive->head->term_ends.empty())
+    return false;
   if (version >= kTellsOfSpace) return true;
   const auto* reply = std::get_if<AppendReply>(&message.body);
   return reply == nullptr || !reply->lacks_space;
@@ -34,6 +37,8 @@ std::optional<PeerMessage> said_in(std::uint32_t version, PeerMessage message) {
   if (version < kTellsLowWater && std::holds_alternative<LowWaterNotice>(message.body)) return std::nullopt;
   auto* reply = std::get_if<AppendReply>(&message.body);
   if (version < kTellsOfSpace && reply != nullptr) reply->lacks_space = false;
+  auto* archive = std::get_if<ArchiveReply>(&message.body);
+  if (version < kTellsTermEnds && archive != nullptr && archive->head) archive->head->term_ends.clear();
   if (version < kTellsTime) message.wall = {};
   return message;
 }

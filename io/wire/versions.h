@@ -6,7 +6,7 @@
 //
 //   1  everything else
 //   2  AppendReply.lacks_space
-//   3  PeerMessage.wall, LowWaterNotice
+//   3  PeerMessage.wall, LowWaterNotice, SnapshotHead.term_ends
 //
 // To clients all are the same.
 #pragma once
@@ -35,6 +35,7 @@ inline constexpr Versions kVersions{1, 3};
 inline constexpr std::uint32_t kTellsOfSpace = 2;
 inline constexpr std::uint32_t kTellsTime = 3;
 inline constexpr std::uint32_t kTellsLowWater = 3;
+inline constexpr std::uint32_t kTellsTermEnds = 3;
 
 // The highest that both speak; 0: there is none.
 [[nodiscard]] std::uint32_t agreed(Versions one, Versions other);

@@ -50,6 +50,13 @@ TEST(ProtocolVersions, AnOlderOneIsSaidAsItWas) {
   EXPECT_FALSE(knows(2, notice));
   EXPECT_EQ(said_in(2, notice), std::nullopt);
   EXPECT_EQ(said_in(3, notice), notice);
+  PeerMessage state;
+  state.body = ArchiveReply{true, Index(5), 0, SnapshotHead(), {}};
+  PeerMessage with_terms = state;
+  std::get<ArchiveReply>(with_terms.body).head->term_ends = {{Term(1), Index(2)}};
+  EXPECT_FALSE(knows(2, with_terms));
+  EXPECT_EQ(said_in(2, with_terms), state);
+  EXPECT_EQ(said_in(3, with_terms), with_terms);
   std::uint64_t sum = 0;
   for (const PeerMessage& message : first_version().messages) {
     EXPECT_TRUE(knows(1, message));

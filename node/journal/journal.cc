@@ -60,9 +60,7 @@ class Journal::Impl {
   void forget(GroupId group, Index first);
   Lsn restart(GroupId group, Index first);
   std::optional<GroupId> pinned_by() const;
-  bool is_pressed(std::uint64_t bytes_max) const {
-    return bytes() > bytes_max || waits_for_space_ || lets_go();
-  }
+  bool lacks_room(std::uint64_t bytes_max) const { return bytes() > bytes_max || waits_for_space_; }
   std::optional<Location> find(GroupId group, Index index) const;
   io::FileId begin_read(std::uint64_t file_sequence);
   void end_read(std::uint64_t file_sequence);
@@ -822,7 +820,8 @@ bool Journal::lets_go() const { return impl_->lets_go(); }
 PageTable* Journal::superblock(node::DiskQueue& out) { return impl_->superblock(out); }
 void Journal::forget(GroupId group, Index first) { impl_->forget(group, first); }
 Lsn Journal::restart(GroupId group, Index first) { return impl_->restart(group, first); }
-bool Journal::is_pressed(std::uint64_t bytes_max) const { return impl_->is_pressed(bytes_max); }
+bool Journal::lacks_room(std::uint64_t bytes_max) const { return impl_->lacks_room(bytes_max); }
+bool Journal::is_pressed(std::uint64_t bytes_max) const { return lacks_room(bytes_max) || lets_go(); }
 std::optional<GroupId> Journal::pinned_by() const { return impl_->pinned_by(); }
 
 }  // namespace reel::journal

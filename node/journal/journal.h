@@ -297,7 +297,9 @@ class Journal {
   std::uint64_t bytes() const;  // of all files, spare ones included
   std::uint64_t files() const;  // without them
 
-  // The oldest file had better go: the journal is larger than that, or waits for space, or lets a file go.
+  // It is larger than that, or waits for space.
+  bool lacks_room(std::uint64_t bytes_max) const;
+  // The oldest file had better go: for that reason, or because it lets a file go.
   bool is_pressed(std::uint64_t bytes_max) const;
   // Whose entries keep the oldest file: forget() of this one first. nullopt if it takes batches still.
   std::optional<GroupId> pinned_by() const;

@@ -489,7 +489,7 @@ TEST(Archive, FilesOfOthersAndOfTheFutureStopTheStart) {
                   .starts_with(name + ": this file belongs to another cluster or node; move it back"));
   const auto raise_version = [](Bytes& sector) {
     std::vector<std::byte> bytes(sector.span().begin(), sector.span().end());
-    bytes[8] = std::byte{2};  // and a checksum that holds
+    bytes[8] = std::byte{kSealVersionWithTermEnds + 1};  // and a checksum that holds
     journal::seal(bytes);
     sector = Bytes::copy_of(bytes);
   };

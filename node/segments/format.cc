@@ -84,8 +84,9 @@ bool is_valid(const Seal& seal) {
   if (seal.file_bytes % kSectorBytes != 0 || seal.file_bytes > kFileBytesMax) return false;
   if (seal.file_bytes < seal.index_at() + seal.index_bytes() + kSectorBytes) return false;
   if (seal.offset != 0 && seal.offset != seal.last_sector()) return false;
-  const bool nothing_else = summary.configuration.empty() && summary.digest == 0;
-  return summary.configuration.size() <= kConfigurationBytesMax &&
+  const bool nothing_else = summary.configuration.empty() && summary.digest == 0 && summary.term_ends.empty();
+  return summary.configuration.size() + summary.term_ends.size() * kTermEndBytes <= kConfigurationBytesMax &&
+         are_term_ends(summary.term_ends, summary.end.entry) &&
          (summary.kind == FileKind::snapshot || nothing_else);
 }
 
@@ -149,6 +150,18 @@ bool follows(const Position& end, const Position& begin) {
   return transactions == 0 ? end.time == begin.time : end.time - begin.time >= transactions;
 }
 
+bool are_term_ends(std::span<const EntryId> ends, EntryId last) {
+  const auto precedes = [](EntryId one, EntryId next) {
+    return one.term < next.term && one.index < next.index;
+  };
+  EntryId before;
+  for (const EntryId end : ends) {
+    if (!precedes(before, end) || !precedes(end, last)) return false;
+    before = end;
+  }
+  return true;
+}
+
 // ---- the seal, and what lies in its place before
 
 namespace {
@@ -158,7 +171,7 @@ void encode(std::uint64_t magic, const Seal& seal, std::span<std::byte, kSectorB
   const Summary& summary = seal.summary;
   Writer to(out);
   to.u64(magic);
-  to.u32(kFormatVersion);
+  to.u32(summary.term_ends.empty() ? kFormatVersion : kSealVersionWithTermEnds);
   to.u8(static_cast<std::uint8_t>(summary.kind));
   to.u8(0);
   to.u16(0);
@@ -176,15 +189,22 @@ void encode(std::uint64_t magic, const Seal& seal, std::span<std::byte, kSectorB
   to.u64(summary.digest);
   to.checksum(seal.index);
   to.u32(static_cast<std::uint32_t>(summary.configuration.size()));
-  to.u32(0);
+  to.u32(static_cast<std::uint32_t>(summary.term_ends.size()));
   REEL_ASSERT(to.at() == kSealHeadBytes);
   to.bytes(summary.configuration.span());
+  for (const EntryId end : summary.term_ends) {
+    to.u64(end.term.value);
+    to.u64(end.index.value);
+  }
   to.zeros();
   journal::seal(out);
 }
 
 std::expected<Seal, DecodeError> decode(std::uint64_t magic, std::span<const std::byte> sector) {
-  if (auto whole = journal::check_sealed(sector, kSectorBytes, magic, kFormatVersion); !whole) {
+  const bool has_term_ends =
+      sector.size() >= kSectorBytes && io::load<std::uint32_t>(sector.data() + 8) == kSealVersionWithTermEnds;
+  const std::uint32_t version = has_term_ends ? kSealVersionWithTermEnds : kFormatVersion;
+  if (auto whole = journal::check_sealed(sector, kSectorBytes, magic, version); !whole) {
     return std::unexpected(whole.error());
   }
   Reader from(sector.first(kSectorBytes - journal::kChecksumBytes));
@@ -208,10 +228,16 @@ std::expected<Seal, DecodeError> decode(std::uint64_t magic, std::span<const std
   summary.digest = from.u64();
   seal.index = from.checksum();
   const std::uint32_t configuration_bytes = from.u32();
-  from.require(from.u32() == 0);
-  from.require(configuration_bytes <= kConfigurationBytesMax);
+  const std::uint64_t term_ends = from.u32();
+  from.require((term_ends > 0) == has_term_ends);
+  from.require(configuration_bytes + term_ends * kTermEndBytes <= kConfigurationBytesMax);
   if (from.ok()) {
     summary.configuration = Bytes::copy_of(from.bytes(configuration_bytes));
+    summary.term_ends.resize(term_ends);
+    for (EntryId& end : summary.term_ends) {
+      end.term = Term(from.u64());
+      end.index = Index(from.u64());
+    }
     from.require_zeros();
   }
   if (!from.ok() || !is_valid(seal)) return std::unexpected(DecodeError::malformed);

@@ -25,12 +25,14 @@ using journal::kSectorBytes;
 using journal::Stamp;
 
 inline constexpr std::uint32_t kFormatVersion = 1;
+inline constexpr std::uint32_t kSealVersionWithTermEnds = 2;  // and of no other seal
 inline constexpr std::size_t kBlockHeadBytes = 144;
 inline constexpr std::size_t kEntryHeadBytes = 32;   // before each payload in a segment's block
 inline constexpr std::size_t kIndexEntryBytes = 48;  // of one block
 inline constexpr std::uint32_t kRawBytesMax = kEntryBytesMax + kEntryHeadBytes;  // of one block
 inline constexpr std::uint32_t kBlocksMax = 1u << 18;                            // of one file
-inline constexpr std::size_t kConfigurationBytesMax = 3904;
+inline constexpr std::size_t kConfigurationBytesMax = 3904;  // and of the ends of terms, together
+inline constexpr std::size_t kTermEndBytes = 16;
 
 enum class FileKind : std::uint8_t { segment = 1, snapshot = 2 };
 
@@ -60,6 +62,9 @@ struct Position {
 // the one before.
 [[nodiscard]] bool follows(const Position& end, const Position& begin);
 
+// Could these be the last entries of terms of a log that has come to `last` in a later one?
+[[nodiscard]] bool are_term_ends(std::span<const EntryId> ends, EntryId last);
+
 // What a file holds.
 struct Summary {
   FileKind kind{};
@@ -71,6 +76,8 @@ struct Summary {
   std::uint32_t blocks = 0;        // [1, kBlocksMax]
   std::uint64_t raw_bytes = 0;     // of all blocks, before compression
   std::uint64_t stored_bytes = 0;  // of all blocks as they lie there, heads included
+  std::vector<EntryId>
+      term_ends{};  // snapshot: the last entry of each of the latest terms before its own, in order
   FileName name() const {
     return {group, kind, kind == FileKind::segment ? begin.entry.index + 1 : end.entry.index};
   }

@@ -53,6 +53,12 @@ Seal snapshot_seal() {
   seal.summary.digest = 0x7172737475767778;
   return seal;
 }
+Seal seal_with_terms() {
+  Seal seal = snapshot_seal();
+  seal.summary.end.entry.term = Term(9);
+  seal.summary.term_ends = {{Term(1), Index(2)}, {Term(4), Index(3)}};
+  return seal;
+}
 journal::Sector encoded_draft(const Seal& seal) {
   return sector_of([&](auto out) { encode_draft(seal, out); });
 }
@@ -77,6 +83,7 @@ std::vector<std::byte> sample_entries() {
 TEST(SegmentFormatGolden, BytesAreWhatTheyWere) {
   expect_golden("segment_seal", encoded(sample_seal()));
   expect_golden("snapshot_seal", encoded(snapshot_seal()));
+  expect_golden("snapshot_seal_with_terms", encoded(seal_with_terms()));
   expect_golden("snapshot_draft", encoded_draft(snapshot_seal()));
   expect_golden("block_head", encoded(sample_head()));
   expect_golden("index", encode_index(sample_index()));
@@ -89,6 +96,7 @@ TEST(SegmentFormatGolden, OldBytesAreRead) {
   EXPECT_EQ(seal, sample_seal());
   EXPECT_EQ(decode_seal(undump(golden("snapshot_seal"), kSectorBytes)), snapshot_seal());
   EXPECT_EQ(decode_draft(undump(golden("snapshot_draft"), kSectorBytes)), snapshot_seal());
+  EXPECT_EQ(decode_seal(undump(golden("snapshot_seal_with_terms"), kSectorBytes)), seal_with_terms());
   auto head = decode_block_head(undump(golden("block_head"), kBlockHeadBytes));
   ASSERT_TRUE(head.has_value());
   head->checksum = {};
@@ -113,7 +121,7 @@ TEST(SegmentFormat, EveryBitIsCovered) {
 // Could hostile bytes with a right checksum cross a bound, or decode to what would never have been written?
 TEST(SegmentFormat, SealedGarbageIsHarmless) {
   const auto mend = [](std::vector<std::byte>& bytes) { journal::seal(bytes); };
-  for (const Seal& seal : {sample_seal(), snapshot_seal()}) {
+  for (const Seal& seal : {sample_seal(), snapshot_seal(), seal_with_terms()}) {
     expect_sealed_garbage_is_harmless(
         encoded(seal), [](auto bytes) { return decode_seal(bytes); },
         [](const Seal& value) {
@@ -142,7 +150,7 @@ TEST(SegmentFormat, SealedGarbageIsHarmless) {
 // Could a newer format be mistaken for damage, and damage for a newer format?
 TEST(SegmentFormat, VersionsAreToldFromDamage) {
   journal::Sector sector = encoded(sample_seal());
-  sector[8] = std::byte{2};
+  sector[8] = std::byte{kSealVersionWithTermEnds + 1};
   EXPECT_EQ(decode_seal(sector).error(), DecodeError::damaged);
   journal::seal(sector);
   EXPECT_EQ(decode_seal(sector).error(), DecodeError::unsupported);
@@ -151,6 +159,18 @@ TEST(SegmentFormat, VersionsAreToldFromDamage) {
   sector[13] = std::byte{1};
   journal::seal(sector);
   EXPECT_EQ(decode_seal(sector).error(), DecodeError::malformed);
+}
+
+// Could a seal vouch for entries that no log of its snapshot can have had?
+TEST(SegmentFormat, EndsOfTermsRise) {
+  const auto hold = [](std::vector<EntryId> ends) { return are_term_ends(ends, {Term(5), Index(9)}); };
+  EXPECT_TRUE(hold({}));
+  EXPECT_TRUE(hold({{Term(1), Index(1)}, {Term(4), Index(8)}}));
+  EXPECT_FALSE(hold({{Term(0), Index(1)}}));
+  EXPECT_FALSE(hold({{Term(5), Index(8)}}));
+  EXPECT_FALSE(hold({{Term(4), Index(9)}}));
+  EXPECT_FALSE(hold({{Term(2), Index(1)}, {Term(2), Index(2)}}));
+  EXPECT_FALSE(hold({{Term(1), Index(2)}, {Term(2), Index(2)}}));
 }
 
 // Could garbled entries behind a right checksum crash the reader, or come back as others?

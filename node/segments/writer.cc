@@ -26,11 +26,14 @@ Summary summary_of(GroupId group, const Position& begin) {
 
 Summary summary_of(const SnapshotFacts& facts) {
   REEL_ASSERT(facts.configuration.size() <= kConfigurationBytesMax);
+  const std::size_t room = (kConfigurationBytesMax - facts.configuration.size()) / kTermEndBytes;
+  const auto kept = std::span(facts.term_ends).last(std::min(room, facts.term_ends.size()));
   return {.kind = FileKind::snapshot,
           .group = facts.group,
           .end = facts.end,
           .configuration = facts.configuration,
-          .digest = facts.digest};
+          .digest = facts.digest,
+          .term_ends = {kept.begin(), kept.end()}};
 }
 
 // Could every entry have been committed with this payload? Blocks of other nodes only.
