@@ -162,8 +162,8 @@ TEST(Scenarios, ALogWaitsForTheMender) {
       Cluster cluster({.seed = seed});
       expect_run(cluster, [&](Client& client) {
         leave_last_copies_in_logs(cluster, client, and_the_one_between);
-        const std::uint64_t began = cluster.log_begins(1);
         commit(client, noise(3));
+        const std::uint64_t began = cluster.log_begins(1);
         save_everywhere(cluster, client);
         client.sleep(io::seconds(30));
         expect_to_read(client, 2, noise(2));
@@ -176,7 +176,8 @@ TEST(Scenarios, ALogWaitsForTheMender) {
 // Could a log that waits for what nobody has fill the disk, with its journal or with states?
 TEST(Scenarios, ALogThatWaitsInVainGivesWayToAFullJournal) {
   for_seeds([](std::uint64_t seed) {
-    Cluster cluster({.seed = seed, .journal_writes = 32, .journal_bytes = 4u << 20});
+    Cluster cluster(
+        {.seed = seed, .segment_bytes = 1u << 20, .journal_writes = 32, .journal_bytes = 4u << 20});
     expect_run(cluster, [&](Client& client) {
       for (std::uint64_t i = 0; i < 2; ++i) {
         commit(client, noise(i));
@@ -192,6 +193,9 @@ TEST(Scenarios, ALogThatWaitsInVainGivesWayToAFullJournal) {
       commit(client, noise(3));
       save_everywhere(cluster, client);
       ASSERT_GT(cluster.rot(1, "REELIDNT"), 0u);  // so its journal would like to leave these files
+      client.sleep(io::seconds(10));
+      ASSERT_GT(cluster.seen("node.damaged_journal_file"), 0u);
+      commit(client, "into the next file");
       client.sleep(io::seconds(10));
       ASSERT_EQ(cluster.log_begins(1), began) << cluster.inspect(1);
       const std::uint64_t saved = cluster.seen("group.snapshot_saved");

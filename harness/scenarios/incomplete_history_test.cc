@@ -152,10 +152,12 @@ TEST(Scenarios, ASnapshotTellsWhatIsCommitted) {
         ASSERT_GT(cluster.rot_segments(each, false, 2, 1), 0u);
         cluster.restart(each);
       }
-      commit(client, noise(12));  // what follows a start knows the ends of terms before it
-      save_everywhere(cluster, client);
+      for (std::uint64_t i = 12; i < 14; ++i) {  // states of this life know the ends of terms before it
+        commit(client, noise(i));
+        save_everywhere(cluster, client);
+      }
       cluster.restart(behind);
-      wait_for(client, [&] { return cluster.applied(behind) == 13; });
+      wait_for(client, [&] { return cluster.applied(behind) == 14; });
       expect_noise(client, 0, 10);
     });
   });
