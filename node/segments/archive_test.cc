@@ -443,6 +443,19 @@ TEST_F(DeniedSegments, StayOutWhereAnotherOneHasTheirEntries) {
   EXPECT_TRUE(shelf_.archive.broken(name(11)).has_value());
 }
 
+// One that opened again needed its first seal written, the disk refused, and it counted as ruined from then on: so it was removed.
+TEST_F(DeniedSegments, WhoseSealCannotBeWrittenAreLeftForLater) {
+  shelf_.disk.fail_reads(text_of(name(11)), 0);
+  shelf_.disk.fault = [](const io::DiskRequest& request) {
+    return request.verb == DiskVerb::sync ? io::DiskStatus::no_space : io::DiskStatus::ok;
+  };
+  reopen();
+  EXPECT_TRUE(shelf_.archive.is_unopened(name(11)));
+  shelf_.disk.fault = {};
+  reopen();
+  EXPECT_TRUE(holds(shelf_, history_, 0, 30));
+}
+
 // Could one that is removed while it is looked at come back, or stay on the disk?
 TEST_F(DeniedSegments, CanBeRemovedWhileTheyAreOpened) {
   denied_.clear();
