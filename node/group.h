@@ -122,7 +122,7 @@ struct Context {
   std::uint32_t& compactions;            // that are under way
   std::optional<GroupId>
       pinned;              // whose entries keep the journal above its budget, or what is full or damaged
-  bool lacks_room;         // and it is not for damage alone that they are to go
+  bool lacks_room;         // the journal: they are to go not for damage alone
   bool lacks_space;        // what is left of the journal is not for clients
   DiskPatience& patience;  // with this node's disk
   ArchivePace& pace;       // of what is brought to other nodes

@@ -280,6 +280,7 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
 }
 
 // The log begins behind the oldest snapshot that is kept. Whoever holds up the whole journal keeps no more than it must.
+// What history lacks stays until it is mended, or the journal has no room for it.
 void Group::choose_front(bool newest, Context& context) {
   if (front_) return;
   const auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);

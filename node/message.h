@@ -134,12 +134,12 @@ struct SnapshotHead {
   std::uint64_t digest = 0;
   std::uint32_t blocks = 0;
   std::uint64_t raw_bytes = 0;
-  std::vector<EntryId>
-      term_ends{};  // the last entries of the latest terms before that of `last`; at most kTermEndsMax
+  // The last entries of the latest terms before that of `last`; at most kTermEndsMax.
+  std::vector<EntryId> term_ends{};
   bool operator==(const SnapshotHead&) const = default;
 };
 inline constexpr std::uint32_t kSnapshotConfigurationBytesMax = 3904;
-inline constexpr std::uint32_t kTermEndsMax = kQuestionsMax;
+inline constexpr std::uint32_t kTermEndsMax = kQuestionsMax;  // the wire has one kind of list for both
 
 // Asks for what has left the receiver's log, as it lies in its sealed files (node/catch_up.h). Neither this nor its answer
 // promises anything, and they are no part of consensus.

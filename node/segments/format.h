@@ -76,8 +76,8 @@ struct Summary {
   std::uint32_t blocks = 0;        // [1, kBlocksMax]
   std::uint64_t raw_bytes = 0;     // of all blocks, before compression
   std::uint64_t stored_bytes = 0;  // of all blocks as they lie there, heads included
-  std::vector<EntryId>
-      term_ends{};  // snapshot: the last entry of each of the latest terms before its own, in order
+  // Of a snapshot: the last entry of each of the latest terms before its own, in order.
+  std::vector<EntryId> term_ends{};
   FileName name() const {
     return {group, kind, kind == FileKind::segment ? begin.entry.index + 1 : end.entry.index};
   }

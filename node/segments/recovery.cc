@@ -172,8 +172,8 @@ bool Archive::on_reopening(const io::DiskResult& result, node::DiskQueue& out) {
 // Whatever is not sealed stays damaged, until it is mended or removed.
 void Archive::take_back(const Reopening& done) {
   const FileName& name = done.check.name();
-  if (std::holds_alternative<FileCheck::HalfSealed>(*done.check.verdict()))
-    return;  // whole: for the next try
+  // What is whole, and only lacks a seal that the disk has refused, is for the next try.
+  if (std::holds_alternative<FileCheck::HalfSealed>(*done.check.verdict())) return;
   const Seal* const seal = std::get_if<Seal>(&*done.check.verdict());
   if (seal != nullptr && broken(name) && seal->summary.end.entry.index > done.last) return;
   unopened_.erase(name);

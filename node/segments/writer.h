@@ -75,8 +75,8 @@ struct SnapshotFacts {
   Position end;              // where it was taken
   Bytes configuration;       // at most kConfigurationBytesMax
   std::uint64_t digest = 0;  // of the state machine
-  std::vector<EntryId>
-      term_ends{};  // are_term_ends(); the latest ones are kept, as many as the seal has room for
+  // They must pass are_term_ends(). The latest ones are kept, as many as the seal has room for.
+  std::vector<EntryId> term_ends{};
 };
 
 class SnapshotWriter {
