@@ -195,7 +195,7 @@ TEST(RpcOverStreams, OneHashForEveryCompiler) {
   // replayed.
   // The calls and replies drawn are those of all kinds: a new kind, or a new field of one, changes their sums.
   const Outcome outcome = run(42);
-  EXPECT_EQ(outcome.peers, 13765182342469347627u);
+  EXPECT_EQ(outcome.peers, 14806652340946045332u);
   EXPECT_EQ(outcome.calls, 11747821117906172668u);
   EXPECT_EQ(outcome.replies, 7567432718489116764u);
 }
