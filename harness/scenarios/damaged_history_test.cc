@@ -310,7 +310,11 @@ TEST(Scenarios, BrokenSegmentsWithoutATransactionGoThoughNoneFollows) {
     Cluster cluster({.seed = seed, .segment_bytes = 8192});
     expect_run(cluster, [&](Client& client) {
       make_segments_without_transactions(cluster, client);
-      for (const std::uint32_t node : {1, 2, 3}) ASSERT_GT(cluster.rot_segments(node, true), 0u);
+      for (const std::uint32_t node : {1, 2, 3}) {
+        ASSERT_GT(cluster.rot_segments(node, true), 0u);
+        ASSERT_GT(cluster.rot_snapshots(node, true, SIZE_MAX, 1),
+                  0u);  // else the log makes the last one anew
+      }
       cluster.power_loss();
       client.sleep(io::seconds(40));
       expect_mending_to_end(cluster, client);

@@ -283,6 +283,8 @@ TEST(Scenarios, ALogIsPackedThoughTheSegmentsBeforeItCannotBeOpened) {
       cluster.isolate(2);
       commit_and_save_at(cluster, client, 1, 4);
       commit_and_save_at(cluster, client, 3, 6);
+      ASSERT_TRUE(client.transfer(3));  // the log of node 1 waits for its mender, and has all that 2 lacks
+      wait_for(client, [&] { return cluster.leader() == 3; });
       cluster.heal();
       client.sleep(io::seconds(20));
       expect_the_copy_to_serve(cluster, client);

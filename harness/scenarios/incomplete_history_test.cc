@@ -5,6 +5,7 @@
 #include <string>
 
 #include "harness/scenarios/script.h"
+#include "node/message.h"
 
 namespace reel::testing {
 namespace {
@@ -78,6 +79,17 @@ TEST(Scenarios, WhoCatchesUpKeepsWhatOnlyItsLogHas) {
   });
 }
 
+// Two nodes lead by turns, until their next snapshots name the end of no term before. The second one leads again then.
+void let_terms_pass(Cluster& cluster, Client& client, std::uint32_t first, std::uint32_t second) {
+  for (std::uint32_t i = 0; i < kTermEndsMax; i += 2) {
+    for (const std::uint32_t next : {first, second}) {
+      ASSERT_TRUE(client.transfer(next));
+      wait_for(client, [&] { return cluster.leader() == next; });
+      (void)client.high_water();  // its term has an entry
+    }
+  }
+}
+
 // A restart forgets what is committed, and a snapshot of a later term does not say it again: the last copy went all the same.
 TEST(Scenarios, HistoryBehindTheDamageTellsWhatIsCommitted) {
   for_seeds([](std::uint64_t seed) {
@@ -93,6 +105,7 @@ TEST(Scenarios, HistoryBehindTheDamageTellsWhatIsCommitted) {
       for (std::uint64_t i = 10; i < 100; ++i) commit(client, noise(i));
       ASSERT_TRUE(client.transfer(second));
       (void)next_leader(cluster, client, first);
+      let_terms_pass(cluster, client, first, second);
       for (std::uint64_t i = 100; i < 200; ++i) commit(client, noise(i));
       for (const std::uint32_t each : {first, second}) cluster.crash(each);
       rot_frail(cluster, second, 5);
@@ -119,7 +132,9 @@ TEST(Scenarios, TheFirstBlockBehindTheDamageTellsWhatIsCommitted) {
       cluster.fill_disk(behind, false);
       ASSERT_TRUE(client.transfer(second));
       (void)next_leader(cluster, client, first);
-      for (std::uint64_t i = 10; i < 30; ++i) commit(client, frail(i));
+      for (std::uint64_t i = 10; i < 20; ++i) commit(client, frail(i));
+      let_terms_pass(cluster, client, first, second);
+      for (std::uint64_t i = 20; i < 30; ++i) commit(client, frail(i));
       client.sleep(io::seconds(1));
       for (const std::uint32_t each : {first, second}) cluster.crash(each);
       for (const std::uint64_t id : rotten) rot_frail(cluster, second, id);
