@@ -147,6 +147,7 @@ class BackupClient final : public BlockingCalls {
       const TxnId low_water = extent.low_water.at(group);
       if (!before->segments.contains(group) && low_water > TxnId()) watch.dropped(group, low_water);
       copying_ = group;
+      watch.copies(*before, group);
       run.copy(group);
     }
     copying_.reset();

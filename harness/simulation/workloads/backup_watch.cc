@@ -64,12 +64,18 @@ bool BackupWatch::is_overtaken(const BackupDirectory& backup, GroupId group,
   const auto gaps = backup.gaps(group);
   const TxnId lacked = std::max((gaps.empty() ? backup.end(group) : gaps.front().begin).next_id,
                                 backup.promised(group).value_or(CopiedRange{}).first);
-  if (dropped_before(group) != lacked) return dropped_before(group) > lacked;
-  // A gap needs the burns at its beginning, too.
-  const auto burns_there = [lacked](const auto& entry) {
-    return entry.first == lacked && entry.next == lacked;
+  if (dropped_before(group) > lacked) return true;
+  if (gaps.empty()) return false;
+  // A gap needs the burns at its beginning, too. A run that did not get them may have filled all but its end.
+  const auto is_lacked_burn = [&](const auto& entry) {
+    return entry.first == entry.next && entry.first <= dropped_before(group) &&
+           (entry.first == lacked || gaps_begun_.contains({group, entry.first}));
   };
-  return !gaps.empty() && std::ranges::any_of(logs.log(group), burns_there);
+  return std::ranges::any_of(logs.log(group), is_lacked_burn);
+}
+
+void BackupWatch::copies(const BackupDirectory& backup, GroupId group) {
+  for (const BackupDirectory::Gap& gap : backup.gaps(group)) gaps_begun_.emplace(group, gap.begin.next_id);
 }
 
 std::vector<Bytes> restored_entries(const BackupDirectory& backup, GroupId group) {

@@ -10,6 +10,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "harness/backup/run.h"
@@ -29,9 +30,14 @@ class BackupWatch {
   // A command has not come to its end. A seal or an index that it has written again may be damaged once more after a loss of power.
   void interrupted() { may_relapse_ = may_relapse_ || is_damaged_; }
   // The advice of `--verify` was followed, and a run of all partitions has finished since.
-  void mended() { is_damaged_ = false; }
+  void mended() {
+    is_damaged_ = false;
+    gaps_begun_.clear();
+  }
 
   [[nodiscard]] model::BackupOracle::Finding judge(Files& files, const model::BackupOracle& logs) const;
+  // A run begins to copy this partition into the backup as it is.
+  void copies(const BackupDirectory& backup, GroupId group);
   // The cluster has dropped something that the backup lacks.
   [[nodiscard]] bool is_overtaken(const BackupDirectory& backup, GroupId group,
                                   const model::BackupOracle& logs) const;
@@ -51,6 +57,7 @@ class BackupWatch {
   bool has_finished_ = false;
   bool is_damaged_ = false;
   bool may_relapse_ = false;
+  std::set<std::pair<GroupId, TxnId>> gaps_begun_;  // that runs have found since it was last mended
 };
 
 // What a restore would commit, but for the base.
