@@ -259,15 +259,22 @@ std::expected<BackupDirectory, std::string> open_for_writing(Files& files, io::C
     return std::unexpected(files.path() + " is a backup of cluster " + std::to_string(backup->cluster()) +
                            ", and this is " + std::to_string(cluster.value) + ": give another directory");
   }
-  if (backup->findings.empty()) return backup;
+  if (const auto mended = mend_seals_and_indexes(*backup, cluster); !mended)
+    return std::unexpected(mended.error());
+  return backup;
+}
+
+std::expected<void, std::string> mend_seals_and_indexes(const BackupDirectory& backup,
+                                                        io::ClusterId cluster) {
+  if (backup.findings.empty()) return {};
   SealedDirectory sealed;
-  for (const auto& [group, segments] : backup->segments) {
+  for (const auto& [group, segments] : backup.segments) {
     sealed.files.insert(sealed.files.end(), segments.begin(), segments.end());
   }
   const segments::Stamp owner{cluster, NodeId(), Incarnation()};
-  const auto mended = repair_sealed_files(files, sealed, owner, false);
+  const auto mended = repair_sealed_files(backup.files, sealed, owner, false);
   if (!mended) return std::unexpected(mended.error());
-  return backup;
+  return {};
 }
 
 std::expected<void, std::string> write_manifest(Files& files, const BackupManifest& manifest) {

@@ -90,6 +90,9 @@ struct BackupDirectory {
 // told from the rest of its file is written again.
 [[nodiscard]] std::expected<BackupDirectory, std::string> open_for_writing(Files& files,
                                                                            io::ClusterId cluster);
+// Those that were found damaged, from the other seal or from the blocks. The error is a sentence.
+[[nodiscard]] std::expected<void, std::string> mend_seals_and_indexes(const BackupDirectory& backup,
+                                                                      io::ClusterId cluster);
 
 // As a file with this name, all of it or the one before.
 [[nodiscard]] std::expected<void, std::string> write_manifest(Files& files, const BackupManifest& manifest);

@@ -113,6 +113,8 @@ void BackupRun::check() {
     refuse("what is new was copied, but the backup cannot be restored: " +
            before_.files.path_of(finding.file) + ": " + finding.verdict + ": " + advice_for(finding));
   }
+  // When the run began, a read may have failed that was needed for that.
+  if (const auto mended = mend_seals_and_indexes(*backup, options_.cluster); !mended) refuse(mended.error());
   if (std::exchange(extent_.manifest.suspect, false)) finish();
 }
 
