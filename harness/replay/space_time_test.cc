@@ -15,6 +15,11 @@ SimulationOptions harsh(std::uint64_t seed) {
   return options;
 }
 
+void acknowledge_another_id(ClientReply& reply) {
+  auto* result = std::get_if<AppendResult>(&reply);
+  if (result != nullptr && !result->runs.empty()) ++result->runs.front().id;
+}
+
 // A diagram that does not fit on a screen, or breaks its lines, is not read.
 TEST(SpaceTime, FitsOnAScreen) {
   for (std::uint64_t seed = 1; seed <= 3; ++seed) {
@@ -30,10 +35,7 @@ TEST(SpaceTime, FitsOnAScreen) {
 // The turning points of a short run could be missing, or stand in another machine's column.
 TEST(SpaceTime, ShowsElectionsMessagesAndTheFailure) {
   Tampering tampering;
-  tampering.replies = [](ClientReply& reply) {
-    auto* result = std::get_if<AppendResult>(&reply);
-    if (result != nullptr && !result->runs.empty()) ++result->runs.front().id;
-  };
+  tampering.replies = acknowledge_another_id;
   SimulationOptions options = harsh(1);
   options.setting = Setting::calm;
   options.workload = Workload::append;
@@ -50,10 +52,7 @@ TEST(SpaceTime, ShowsElectionsMessagesAndTheFailure) {
 // On a narrow screen the sentence that says what is wrong was cut short.
 TEST(SpaceTime, SaysAllOfTheFailure) {
   Tampering tampering;
-  tampering.replies = [](ClientReply& reply) {
-    auto* result = std::get_if<AppendResult>(&reply);
-    if (result != nullptr && !result->runs.empty()) ++result->runs.front().id;
-  };
+  tampering.replies = acknowledge_another_id;
   Simulation simulation(harsh(1), {}, tampering.between());
   const SpaceTime diagram(simulation);
   const std::string sentence = simulation.run().failure.value().text;

@@ -143,10 +143,7 @@ TEST(Scenarios, HistoryThatRotsComesBackBeforeAnybodyAsks) {
 // Three transactions, each in a segment of its own, of which the logs have the last one. Every node loses the segment of that, and
 // one that nobody can mend, which its mender asks for first.
 void leave_last_copies_in_logs(Cluster& cluster, Client& client, bool and_the_one_between) {
-  for (std::uint64_t i = 0; i < 3; ++i) {
-    commit(client, noise(i));
-    save_everywhere(cluster, client);
-  }
+  commit_and_save_each(cluster, client, 0, 3);
   for (const std::uint32_t node : {1, 2, 3}) cluster.crash(node);
   for (const std::uint32_t node : {1, 2, 3}) {
     ASSERT_GT(cluster.rot_segments(node, true, and_the_one_between ? 2 : 1), 0u);
@@ -179,10 +176,7 @@ TEST(Scenarios, ALogThatWaitsInVainGivesWayToAFullJournal) {
     Cluster cluster(
         {.seed = seed, .segment_bytes = 1u << 20, .journal_writes = 32, .journal_bytes = 4u << 20});
     expect_run(cluster, [&](Client& client) {
-      for (std::uint64_t i = 0; i < 2; ++i) {
-        commit(client, noise(i));
-        save_everywhere(cluster, client);
-      }
+      commit_and_save_each(cluster, client, 0, 2);
       const std::uint64_t began = cluster.log_begins(1);
       cluster.crash(1);
       ASSERT_GT(cluster.rot(1, noise(1).substr(100, 20)), 0u);

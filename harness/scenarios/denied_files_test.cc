@@ -179,10 +179,7 @@ TEST(Scenarios, ALogStaysForAStateOfItsOwnUntilItsSegmentsOpen) {
 
 // Every node has transaction 1 in its log alone, and of its states only the one behind that, which it cannot open.
 void leave_states_beyond_history(Cluster& cluster, Client& client) {
-  for (std::uint64_t i = 0; i < 2; ++i) {
-    commit(client, noise(i));
-    save_everywhere(cluster, client);
-  }
+  commit_and_save_each(cluster, client, 0, 2);
   for (const std::uint32_t node : {1, 2, 3}) cluster.crash(node);
   for (const std::uint32_t node : {1, 2, 3}) {
     ASSERT_GT(cluster.rot_snapshots(node, true, SIZE_MAX, 1), 0u);
@@ -213,10 +210,7 @@ TEST(Scenarios, ALogIsPackedAgainBeforeAStateOfItsOwnTakesItsPlace) {
 
 // Nodes 1 and 2 have transaction 2, the one in its history and the other in its log. Nobody can open a segment.
 void leave_a_copy_in_a_log(Cluster& cluster, Client& client) {
-  for (std::uint64_t i = 0; i < 2; ++i) {
-    commit(client, noise(i));
-    save_everywhere(cluster, client);
-  }
+  commit_and_save_each(cluster, client, 0, 2);
   cluster.crash(3);
   deny_everywhere(cluster, &Cluster::deny_segments, true);
   commit_and_save_at(cluster, client, 1, 2);

@@ -158,19 +158,13 @@ TEST(Scenarios, ASnapshotTellsWhatIsCommitted) {
       cluster.crash(behind);
       ASSERT_TRUE(client.transfer(second));
       (void)next_leader(cluster, client, first);
-      for (std::uint64_t i = 10; i < 12; ++i) {
-        commit(client, noise(i));
-        save_everywhere(cluster, client);
-      }
+      commit_and_save_each(cluster, client, 10, 12);
       for (const std::uint32_t each : {first, second}) cluster.crash(each);
       for (const std::uint32_t each : {first, second}) {
         ASSERT_GT(cluster.rot_segments(each, false, 2, 1), 0u);
         cluster.restart(each);
       }
-      for (std::uint64_t i = 12; i < 14; ++i) {  // states of this life know the ends of terms before it
-        commit(client, noise(i));
-        save_everywhere(cluster, client);
-      }
+      commit_and_save_each(cluster, client, 12, 14);  // states of this life know the ends of terms before it
       cluster.restart(behind);
       wait_for(client, [&] { return cluster.applied(behind) == 14; });
       expect_noise(client, 0, 10);

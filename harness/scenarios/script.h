@@ -77,6 +77,13 @@ inline void save_everywhere(Cluster& cluster, Client& client) {
   for (std::uint32_t node = 1; node <= 3; ++node) cluster.save(node);
   client.sleep(io::seconds(1));
 }
+// The noise of [first, end), each in a segment of its own, with a state behind it.
+inline void commit_and_save_each(Cluster& cluster, Client& client, std::uint64_t first, std::uint64_t end) {
+  for (std::uint64_t i = first; i < end; ++i) {
+    commit(client, noise(i));
+    save_everywhere(cluster, client);
+  }
+}
 // Every node has applied what is committed.
 inline void expect_agreement(Cluster& cluster, Client& client, std::uint32_t nodes) {
   const auto end = client.high_water(0, kSoon);
