@@ -752,7 +752,7 @@ TEST(Mender, ReplacesABrokenFileOnlyAsAWhole) {
     mender.end_here(shelf.queue);
     shelf.settle();
     EXPECT_TRUE(mender.failed());
-    EXPECT_FALSE(next_mending(shelf.archive, kGroup, nodes.written, TxnId(UINT64_MAX), place));
+    EXPECT_FALSE(next_mending(shelf.archive, kGroup, nodes.written, TxnId(UINT64_MAX), {.behind = place}));
   }
 }
 
@@ -804,7 +804,8 @@ TEST(Mender, BeginsWhereTheLogDoes) {
   for (const segments::Summary& file : std::span(files).first(2)) image.erase(text_of(file.name()));
   const Shelf shelf{journal::TestDisk(image)};
   const auto next = [&](const segments::Position& log, Index behind, TxnId low_water) {
-    return next_mending(shelf.archive, kGroup, nodes.written, low_water, {.in_front = behind}, 0, log)
+    return next_mending(shelf.archive, kGroup, nodes.written, low_water,
+                        {.behind = {.in_front = behind}, .log = log})
         .value();
   };
   EXPECT_EQ(next({}, Index(), TxnId()).begin, segments::Position());

@@ -130,7 +130,7 @@ void Group::look_for_damage(Context& context) {
   const std::uint64_t draw =
       io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
   const auto what =
-      next_mending(context.archive, id_, written, mark, mend_behind_, draw, place_of_log(context));
+      next_mending(context.archive, id_, written, mark, {mend_behind_, draw, place_of_log(context)});
   if (!what) {
     const bool has_passed_some = std::exchange(mend_behind_, {}) != MendingPlace();
     // Of what precedes the first transaction nobody may have anything left (is_empty_and_gone): for an end of that, one round will do.

@@ -101,16 +101,15 @@ std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index beh
 }  // namespace
 
 std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group, const Position& written,
-                                    TxnId low_water, MendingPlace behind, std::uint64_t draw,
-                                    const std::optional<Position>& log) {
+                                    TxnId low_water, const MendingRound& round) {
   if (archive.is_busy(group)) return std::nullopt;
-  const MendingSearch search{archive, group, written, low_water, draw, log};
-  if (auto what = search.damage(behind.entry)) {
+  const MendingSearch search{archive, group, written, low_water, round.draw, round.log};
+  if (auto what = search.damage(round.behind.entry)) {
     if (!what->is_gap) what->needed_from = low_water;
     return what;
   }
-  if (auto what = search.end(behind.entry)) return what;
-  return search.front(behind.in_front);
+  if (auto what = search.end(round.behind.entry)) return what;
+  return search.front(round.behind.in_front);
 }
 
 Mender::Mender(const journal::Stamp& stamp, GroupId group, const CompactorOptions& options,

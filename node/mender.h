@@ -43,15 +43,19 @@ struct MendingPlace {
   Index in_front{};  // of the first segment, which comes last: often it is only dropped
   bool operator==(const MendingPlace&) const = default;
 };
+// Where to look. If `behind` lies in a gap, the rest of that comes next, from a place that `draw` chooses: O(log entries) tries are
+// expected to find where a loss ends, and each round tries other places.
+struct MendingRound {
+  MendingPlace behind{};
+  std::uint64_t draw = 0;
+  std::optional<segments::Position> log{};  // where the node's log begins, if that can be read: tried first
+};
 // What to make anew next: the first segment of the group that has damage, or the first gap. `written`: history reaches so far,
-// says whoever wrote it; nothing behind that is mended. `low_water`: it begins there or earlier, unless something is lost. If `behind` lies in a gap, the rest of that
-// comes next, from a place that `draw` chooses: O(log entries) tries are expected to find where a loss ends, and each round tries
-// other places. `log`: where the node's log begins, if that can be read; such a place is tried first.
+// says whoever wrote it; nothing behind that is mended. `low_water`: it begins there or earlier, unless something is lost.
 // nullopt: nothing that others could help with.
 [[nodiscard]] std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group,
                                                   const segments::Position& written, TxnId low_water,
-                                                  MendingPlace behind = {}, std::uint64_t draw = 0,
-                                                  const std::optional<segments::Position>& log = {});
+                                                  const MendingRound& round = {});
 
 class Mender {
  public:
