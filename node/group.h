@@ -329,6 +329,7 @@ class Group {
   struct Setbacks {
     std::uint32_t failures = 0;
     bool skipped = false;  // somebody lacked history that the log here may have
+    Index mended_to;       // the log was given to the mender up to here, whatever came of it
     bool any() const { return failures > 0 || skipped; }
   };
   // Where the log is to begin, when the manifest says so.
@@ -524,6 +525,9 @@ class Group {
   bool mend_from_log(Context& context);
   bool has_last_copies(Index last, const Context& context) const;
   std::optional<segments::Position> place_of_log(const Context& context) const;
+  std::optional<Mending> mending_before_catch_up(const Context& context) const;
+  bool mends_before_catch_up(Context& context);
+  void begin_mending(const Mending& what, Context& context);
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;
   bool is_empty_and_gone(const segments::Damage& damage, const Context& context) const;

@@ -409,8 +409,7 @@ bool Group::is_before_low_water(Index entry, const Context& context) const {
 // Nothing happens while others are at work on the files.
 void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
   if (context.now.monotonic < catch_up_again_at_) return;
-  if (mender_ && !mender_->written()) mender_->give_up(context.out.disk);
-  if (catch_up_ || mender_ || context.archive.is_busy(id_)) return;
+  if (catch_up_ || mends_before_catch_up(context)) return;
   note(NoteMark{"group.needs_a_snapshot"}, context);
   std::optional<segments::Summary> here;
   segments::Position history = context.archive.reach(id_);
@@ -692,6 +691,10 @@ void Group::install(Context& context) {
   const EntryId last = snapshot.end.entry;
   const bool applied = last.index <= state_.applied();
   if (!installing_ && log_was_faster(last.index)) return end_catch_up(context);
+  if (!installing_ && mending_before_catch_up(context)) {  // found meanwhile; what was brought stays
+    note(NoteMark{"group.catch_up_yields_to_the_mender"}, context);
+    return end_catch_up(context);
+  }
   if (applied && core_.durable_index() < last.index) return;
   if (catch_up_->history_is_gone() && !installing_) note(NoteMark{"group.history_is_gone"}, context);
   if (!installing_) installing_ = save_front(snapshot, context);

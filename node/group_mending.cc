@@ -109,6 +109,50 @@ std::optional<segments::Position> Group::place_of_log(const Context& context) co
   return std::nullopt;
 }
 
+// The next segment that lacks entries which the log has, and would lose to a snapshot of another node.
+std::optional<Mending> Group::mending_before_catch_up(const Context& context) const {
+  if (is_loading()) return std::nullopt;
+  const segments::Position written = std::max(compactor_->written(), context.archive.reach(id_));
+  const Index last = std::min(written.entry.index, state_.applied());
+  const Index behind = std::max(core_.base().index, setbacks_.mended_to);
+  if (last <= behind || !has_last_copies(last, context)) return std::nullopt;
+  const auto what = next_mending(context.archive, id_, written, low_water(context.cluster),
+                                 {.behind = {behind, behind}, .log = place_of_log(context)});
+  if (!what || what->first > last) return std::nullopt;
+  const bool goes = std::ranges::any_of(context.archive.damages(id_), [&](const segments::Damage& damage) {
+    return damage.file == segments::FileName{id_, segments::FileKind::segment, what->first} &&
+           why_needless(damage, context) != nullptr;
+  });
+  return goes ? std::nullopt : what;
+}
+
+// True while the mender or the archive is at work on the files. A node that is behind may be missed in the quorum, so it waits for its
+// own disk only, and once for each segment.
+bool Group::mends_before_catch_up(Context& context) {
+  if (mender_ && !mender_->written()) {
+    if (mender_->last() != setbacks_.mended_to) {
+      mender_->give_up(context.out.disk);
+    } else if (mender_->question() && !next_from_log()) {
+      mender_->end_here(context.out.disk);
+    }
+  }
+  if (mender_ || context.archive.is_busy(id_)) return true;
+  const auto what = mending_before_catch_up(context);
+  if (!what) return false;
+  note(NoteMark{"group.catch_up_waits_for_the_mender"}, context);
+  setbacks_.mended_to = what->last;
+  begin_mending(*what, context);
+  return true;
+}
+
+void Group::begin_mending(const Mending& what, Context& context) {
+  REEL_ASSERT(!mender_ && !catch_up_);
+  note(NoteMark{"group.mends_a_segment"}, context);
+  mender_.emplace(context.stamp, id_, options_.compactor, what);
+  mends_in_vain_ = 0;
+  mend_at_ = mend_ask_at_ = context.now.monotonic;
+}
+
 // Whoever brings a whole new history does not need the old one mended.
 void Group::look_for_damage(Context& context) {
   mend_at_ = context.now.monotonic + options_.election_timeout;
@@ -142,10 +186,7 @@ void Group::look_for_damage(Context& context) {
       mend_at_ = context.now.monotonic + options_.election_timeout * kMendAgain;
     return;
   }
-  note(NoteMark{"group.mends_a_segment"}, context);
-  mender_.emplace(context.stamp, id_, options_.compactor, *what);
-  mends_in_vain_ = 0;
-  mend_at_ = mend_ask_at_ = context.now.monotonic;
+  begin_mending(*what, context);
 }
 
 // What precedes the first transaction nobody needs, so whoever came by a snapshot has not fetched it: it was asked for in vain.

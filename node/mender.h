@@ -6,7 +6,7 @@
 // follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
 // A log does not let go of entries that history lacks before they are mended, unless the journal lacks room (Group::choose_front).
-// A catch-up has rules of its own for that (catch_up.h).
+// A catch-up, which takes the log's place, waits for one try of each such segment, but for no other node (Group::mends_before_catch_up).
 //
 // Nodes cut their history in different places, so others may have dropped the front of the segment that holds the low-water mark. Then
 // its rest is made anew under a name of its own, and the old file goes (is_superseded). Likewise if they lack what precedes the first
@@ -82,6 +82,8 @@ class Mender {
   // It is not wanted any more: ends in failed(), at once if nothing was begun.
   void give_up(DiskQueue& out);
 
+  // Of what it is to make.
+  Index last() const { return what_.last; }
   // Whole and durable: for Archive::replace(). What is larger than a segment should be ends earlier, and the rest is a gap then;
   // but in place of a file that may be whole it is begun again, with more room.
   const segments::Seal* written() const { return file_ && file_->done() ? &file_->written() : nullptr; }

@@ -170,6 +170,74 @@ TEST(Scenarios, ALogWaitsForTheMender) {
   }
 }
 
+// A follower is cut off when the segment of transaction 2 rots on the others, whose logs have let go of that. Who it is.
+std::uint32_t leave_last_copy_behind(Cluster& cluster, Client& client) {
+  commit_and_save_each(cluster, client, 0, 3);
+  const std::uint32_t behind = cluster.follower(1);
+  cluster.cut_from_peers(behind);
+  commit_and_save_each(cluster, client, 3, 6);
+  for (const std::uint32_t other : others_than(behind))
+    EXPECT_GT(cluster.rot_segments(other, false, 4, 3), 0u);
+  return behind;
+}
+
+// The node knows of damage in its newest segment, and has had no room to mend it when it reaches the others again.
+void return_with_damage(Cluster& cluster, Client& client, std::uint32_t node,
+                        const std::function<std::size_t()>& rot) {
+  cluster.fill_disk(node);
+  ASSERT_GT(rot(), 0u);
+  wait_for(client, [&] { return cluster.damaged(node) > 0; });
+  client.sleep(io::seconds(1));
+  cluster.heal();
+  cluster.fill_disk(node, false);
+}
+
+// A catch-up sent the mender away, and then took the place of the log from which it would have mended.
+TEST(Scenarios, ACatchUpWaitsForWhatTheLogCanMend) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t behind = leave_last_copy_behind(cluster, client);
+      return_with_damage(cluster, client, behind, [&] { return cluster.rot_segments(behind, false, 1); });
+      expect_agreement(cluster, client, 3);
+      client.sleep(io::seconds(30));
+      expect_to_read(client, 2, noise(2));
+    });
+  });
+}
+
+// A catch-up may take hours, and nothing is mended meanwhile.
+TEST(Scenarios, ACatchUpYieldsToDamageThatIsFoundMeanwhile) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t behind = leave_last_copy_behind(cluster, client);
+      for (std::uint64_t i = 6; i < 100; ++i) commit(client, noise(i, 4000));
+      cluster.heal();
+      cluster.throttle(64);
+      wait_for(client, [&] { return cluster.seen("group.needs_a_snapshot") > 0; });
+      ASSERT_GT(cluster.rot_segments(behind, false, 1), 0u);
+      wait_for(client, [&] { return cluster.applied(behind) == 100; });
+      client.sleep(io::seconds(30));
+      expect_to_read(client, 2, noise(2));
+    });
+  });
+}
+
+// Could a node stay out of the quorum while it asks for what neither its log nor anybody has?
+TEST(Scenarios, ACatchUpDoesNotWaitForWhatTheLogCannotMend) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 1});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t behind = leave_last_copy_behind(cluster, client);
+      return_with_damage(cluster, client, behind,
+                         [&] { return cluster.rot(behind, noise(2).substr(100, 20)); });
+      client.sleep(io::seconds(3));
+      EXPECT_EQ(cluster.applied(behind), 6u) << cluster.inspect(behind);
+    });
+  });
+}
+
 // Could a log that waits for what nobody has fill the disk, with its journal or with states?
 TEST(Scenarios, ALogThatWaitsInVainGivesWayToAFullJournal) {
   for_seeds([](std::uint64_t seed) {
