@@ -235,6 +235,8 @@ class Group {
   std::optional<Index> lost() const;
   bool compacts() const { return compactor_ && !compactor_->idle(); }
   const std::optional<CatchUp>& catching_up() const { return catch_up_; }
+  // It has decided that what was brought takes the place of its log, and waits for the manifest.
+  bool installs() const { return installing_.has_value(); }
   // It has decided that its log is to begin behind this entry, and waits for the manifest.
   std::optional<Index> lets_go() const { return front_ ? std::optional(front_->last.index) : std::nullopt; }
   bool mends() const { return mender_.has_value(); }

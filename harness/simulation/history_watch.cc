@@ -87,9 +87,9 @@ bool can_be_made_again(const segments::BlockHead& block, const raft::Core& core)
   return block.end.entry.index > core.base().index && std::ranges::none_of(core.faults(), is_within);
 }
 
-bool says_that_it_cannot_wait(const node::Note& note) {
+bool is_mark(const node::Note& note, std::string_view name) {
   const auto* mark = std::get_if<node::NoteMark>(&note);
-  return mark != nullptr && std::string_view(mark->name) == "group.log_cannot_wait_for_the_mender";
+  return mark != nullptr && mark->name == name;
 }
 
 }  // namespace
@@ -101,21 +101,33 @@ std::optional<model::Violation> HistoryWatch::on_step(const node::Node& node, co
     if (auto found = on_note(note, disk, cluster)) return found;
   }
   for (GroupId id(1); const node::Group* group = node.group(id); ++id) {
-    Partition& here = partition(id);
-    if (!group->catching_up()) here.durable = group->core().durable_index();
-    for (const raft::Fault& fault : group->core().faults()) {
-      const auto at = std::ranges::lower_bound(here.entries, fault.index, {}, &Applied::entry);
-      if (at != here.entries.end() && at->entry == fault.index) here.entries.erase(at);
-    }
-    if (std::exchange(here.lets_go, group->lets_go()) == group->lets_go() || !group->lets_go()) continue;
-    if (std::ranges::any_of(effects.notes, says_that_it_cannot_wait)) continue;
-    if (auto found = decides(*group, *node.archive(), cluster.low_water(id))) return found;
+    if (auto found = on_group(*group, effects, *node.archive(), cluster)) return found;
   }
   for (const io::DiskRequest& request : effects.disk.requests()) {
     if (!sim::changes_a_name(request.verb)) continue;
     if (auto found = on_name(node, request, disk, cluster)) return found;
   }
   return std::nullopt;
+}
+
+std::optional<model::Violation> HistoryWatch::on_group(const node::Group& group, const node::Effects& effects,
+                                                       const segments::Archive& archive,
+                                                       const cluster::ClusterState& cluster) {
+  Partition& here = partition(group.id());
+  if (!group.catching_up()) here.durable = group.core().durable_index();
+  for (const raft::Fault& fault : group.core().faults()) {
+    const auto at = std::ranges::lower_bound(here.entries, fault.index, {}, &Applied::entry);
+    if (at != here.entries.end() && at->entry == fault.index) here.entries.erase(at);
+  }
+  if (!std::exchange(here.installs, group.installs()) && here.installs && !has_waited_) {
+    const Index packed = std::min(group.state().applied(), archive.reach(group.id()).entry.index);
+    if (auto found = decides(group, packed, archive, cluster.low_water(group.id()))) return found;
+  }
+  if (std::exchange(here.lets_go, group.lets_go()) == group.lets_go() || !here.lets_go) return std::nullopt;
+  const bool cannot_wait = std::ranges::any_of(effects.notes, [](const node::Note& note) {
+    return is_mark(note, "group.log_cannot_wait_for_the_mender");
+  });
+  return cannot_wait ? std::nullopt : decides(group, *here.lets_go, archive, cluster.low_water(group.id()));
 }
 
 HistoryWatch::Partition& HistoryWatch::partition(GroupId group) {
@@ -137,11 +149,14 @@ std::optional<model::Violation> HistoryWatch::on_note(const node::Note& note, co
     Partition& here = partition(booted->group);
     here = {.damaged_to = here.damaged_to, .known = std::move(here.known)};
     abandoned_.clear();
+    has_waited_ = false;
   } else if (const auto* restored = std::get_if<node::NoteRestored>(&note)) {
     partition(restored->group).next = restored->next;
     return lets_go(restored->group, restored->last.index, disk, cluster.low_water(restored->group));
   } else if (const auto* compacted = std::get_if<node::NoteCompacted>(&note)) {
     return lets_go(compacted->group, compacted->base.index, disk, cluster.low_water(compacted->group));
+  } else if (is_mark(note, "group.catch_up_waits_for_the_mender")) {
+    has_waited_ = true;
   }
   return std::nullopt;
 }
@@ -171,12 +186,12 @@ std::optional<model::Violation> HistoryWatch::lets_go(GroupId group, Index last,
                           " of group ", group);
 }
 
-std::optional<model::Violation> HistoryWatch::decides(const node::Group& group,
+std::optional<model::Violation> HistoryWatch::decides(const node::Group& group, Index last,
                                                       const segments::Archive& archive, TxnId mark) {
   const std::deque<Applied>& known = partition(group.id()).known;
   const auto first = std::ranges::partition_point(
       known, [&](const Applied& one) { return one.next <= mark || one.entry < group.core().first_index(); });
-  const auto end = std::ranges::upper_bound(known, group.lets_go().value(), {}, &Applied::entry);
+  const auto end = std::ranges::upper_bound(known, last, {}, &Applied::entry);
   if (first >= end || archive.holds(group.id(), first->entry, std::prev(end)->entry)) return std::nullopt;
   return model::violation("history-loss", "a log does not wait until history has its entries; ", first->entry,
                           " to ", std::prev(end)->entry, " of group ", group.id());

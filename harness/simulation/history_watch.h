@@ -6,7 +6,7 @@
 // - those that a life has applied and holds durably, and has not found damaged, are in a segment when its log lets go of them. That
 //   one may be damaged, or have gone as such;
 // - those that any life has applied are in segments without known damage when its log decides to let go of them: it waits for the mender.
-//   Unless it says that it cannot, or a catch-up takes its place.
+//   Unless it says that it cannot; or a catch-up takes its place, and this life has let one wait for the mender.
 //
 // It reads the disk by FORMAT.md, and does not believe the node that a file is damaged: one that cannot be opened just now is whole.
 //
@@ -44,6 +44,7 @@ class HistoryWatch {
     std::deque<Applied> known{};  // as `entries`, but also of earlier lives, and damaged ones
     // All else is of this life.
     std::optional<Index> lets_go{};  // as last seen
+    bool installs = false;           // likewise
     Index durable{};  // when it was last seen without a catch-up, which decides by what is durable
     TxnId next{};
     std::deque<Applied> entries{};  // of its log, with transactions
@@ -52,9 +53,12 @@ class HistoryWatch {
   Partition& partition(GroupId group);
   std::optional<model::Violation> on_note(const node::Note& note, const sim::Disk& disk,
                                           const cluster::ClusterState& cluster);
+  std::optional<model::Violation> on_group(const node::Group& group, const node::Effects& effects,
+                                           const segments::Archive& archive,
+                                           const cluster::ClusterState& cluster);
   std::optional<model::Violation> lets_go(GroupId group, Index last, const sim::Disk& disk, TxnId mark);
-  std::optional<model::Violation> decides(const node::Group& group, const segments::Archive& archive,
-                                          TxnId mark);
+  std::optional<model::Violation> decides(const node::Group& group, Index last,
+                                          const segments::Archive& archive, TxnId mark);
   std::optional<model::Violation> on_name(const node::Node& node, const io::DiskRequest& request,
                                           const sim::Disk& disk, const cluster::ClusterState& cluster);
   std::optional<model::Violation> removes(const node::Group& group, const segments::Archive& archive,
@@ -63,6 +67,7 @@ class HistoryWatch {
   std::vector<Partition> partitions_;
   std::set<std::string> heirs_;      // successors for whose sake a segment was removed
   std::set<std::string> abandoned_;  // by their writers, in this life: nobody has counted on them
+  bool has_waited_ = false;          // a catch-up for the mender, in this life
 };
 
 }  // namespace reel::harness
