@@ -193,6 +193,11 @@ std::optional<model::Violation> HistoryWatch::decides(const node::Group& group, 
       known, [&](const Applied& one) { return one.next <= mark || one.entry < group.core().first_index(); });
   const auto end = std::ranges::upper_bound(known, last, {}, &Applied::entry);
   if (first >= end || archive.holds(group.id(), first->entry, std::prev(end)->entry)) return std::nullopt;
+  // A catch-up cuts history where others do, and may have brought all that a broken file held.
+  const auto is_kept = [&](const Applied& one) {
+    return archive.has_whole_segment(group.id(), one.entry, one.entry);
+  };
+  if (std::all_of(first, end, is_kept)) return std::nullopt;
   return model::violation("history-loss", "a log does not wait until history has its entries; ", first->entry,
                           " to ", std::prev(end)->entry, " of group ", group.id());
 }
