@@ -283,6 +283,11 @@ void Group::time_out(raft::Timer timer, Context& context) {
     raft::SetTimer again{timer};
     return handle(again, context);
   }
+  if (timer == raft::Timer::election && is_loyal(now)) {
+    note(NoteMark{"group.waits_for_a_large_append"}, context);
+    raft::SetTimer again{timer};
+    return handle(again, context);
+  }
   if (timer == raft::Timer::quorum) mind_stall(context);
   const bool waits_for_the_silent = core_.resolving() && misses_a_voter(now);
   run(raft::TimedOut{timer}, context);
@@ -507,10 +512,27 @@ void Group::on_message(NodeId from, const PeerMessage& message, Context& context
   const auto* request = std::get_if<VoteRequest>(&message.body);
   if (request != nullptr && request->pre && is_save_overdue(context.now.monotonic))
     return note(NoteMark{"group.pre_vote_withheld"}, context);
+  if (request != nullptr && request->pre && is_loyal(context.now.monotonic)) return;
+  if (const auto* append = std::get_if<AppendRequest>(&message.body))
+    mind_append(message.term, *append, context);
   run(raft::Received{from, message}, context);
   const auto* vote = std::get_if<VoteReply>(&message.body);
   if (vote != nullptr && !vote->answers.empty())
     fetch_at_ = context.now.monotonic;  // somebody may have said where
+}
+
+void Group::mind_append(Term term, const AppendRequest& append, const Context& context) {
+  const bool is_late = term < core_.term();
+  if (!is_late) late_appends_.heard_leader(context.now.monotonic);
+  if (!LateAppends::is_large(append) || holds(append.entries.back().identity.id())) return;
+  if (is_late) return late_appends_.came_late(term, context.now.monotonic, options_.election_timeout);
+  late_appends_.came_in_time();
+}
+
+// To a leader that it does not hear, perhaps because of what that is sending.
+bool Group::is_loyal(io::Instant now) const {
+  return core_.role() == Role::follower && core_.leader() != NodeId() &&
+         late_appends_.waits(now, options_.election_timeout);
 }
 
 bool Group::is_save_overdue(io::Instant now) const {

@@ -51,6 +51,7 @@
 #include "node/journal/journal.h"
 #include "node/journal/tables.h"
 #include "node/knob.h"
+#include "node/late_appends.h"
 #include "node/log/log_state.h"
 #include "node/log/selection.h"
 #include "node/mender.h"
@@ -392,6 +393,8 @@ class Group {
   void handle(raft::SnapshotNeeded& effect, Context& context);
   io::Instant next_timer() const;
   bool fire_timers(Context& context);
+  void mind_append(Term term, const AppendRequest& append, const Context& context);
+  bool is_loyal(io::Instant now) const;
   bool is_save_overdue(io::Instant now) const;
   void time_out(raft::Timer timer, Context& context);
   bool end_pause(Context& context);
@@ -598,6 +601,7 @@ class Group {
   std::uint64_t elections_timed_ = 0;
   CampaignBackoff campaign_backoff_;  // since the last commit
   StallPatience stall_patience_;
+  LateAppends late_appends_;
   Index commit_at_look_;
   CommitPause pause_;
   HardState noted_;

@@ -64,6 +64,59 @@ TEST(Scenarios, PartitionsShareAThinLink) {
   catch_up({.partitions = 4, .segment_bytes = kTwoAnswers / 2}, 60, true);
 }
 
+// On links on which one entry takes two, seven and eighteen election timeouts.
+void for_trickles(std::uint32_t nodes,
+                  const std::function<void(Cluster&, Client&, std::uint32_t)>& scenario) {
+  for (const std::uint32_t kib_per_second : {100, 32, 12}) {
+    SCOPED_TRACE(std::to_string(kib_per_second) + " KiB/s");
+    for_seeds([&](std::uint64_t seed) {
+      Cluster cluster({.seed = seed, .nodes = nodes});
+      expect_run(cluster, [&](Client& client) { scenario(cluster, client, kib_per_second); });
+    });
+  }
+}
+
+// Two leaders took turns: the entry of each one came when the other one had won, over a link that was free.
+TEST(Scenarios, AnEntryThatOutlastsATermReachesWhoIsNeeded) {
+  for_trickles(5, [](Cluster& cluster, Client& client, std::uint32_t kib_per_second) {
+    cluster.crash(5);
+    commit_large(client, 1);
+    client.sleep(io::seconds(1));
+    for (const std::uint32_t node : {3, 4}) cluster.crash(node);
+    cluster.throttle(kib_per_second);
+    cluster.restart(5);
+    EXPECT_TRUE(client.append({.data = "behind it"}, 0, io::seconds(100)).has_value());
+  });
+}
+
+// Those who waited for it elected one of themselves, who did not have it; and the client began again with that one.
+TEST(Scenarios, AnEntryThatOutlastsATermIsCommitted) {
+  for_trickles(3, [](Cluster& cluster, Client& client, std::uint32_t kib_per_second) {
+    commit(client, "first");
+    cluster.throttle(kib_per_second);
+    EXPECT_TRUE(client.append({.data = large(0)}, 0, io::seconds(100)).has_value());
+  });
+}
+
+// Could those who wait for an append stay with a leader whose append will never come?
+TEST(Scenarios, ALeaderThatIsWaitedForInVainIsReplaced) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed});
+    cluster.throttle(32);
+    cluster.start([](Client& client) { (void)client.append({.data = large(0)}); });
+    expect_run(cluster, [&](Client& client) {
+      std::uint32_t leader = 0;
+      wait_for(client, [&] {
+        if (cluster.leader() != 0) leader = cluster.leader();
+        return cluster.seen("group.waits_for_a_large_append") > 0;
+      });
+      cluster.heal();
+      cluster.isolate(leader);
+      commit(client, "without it");
+    });
+  });
+}
+
 // A node that the majority needs comes back, and the first of its entries have rotted.
 void repair(ClusterOptions options, std::uint32_t entries, std::uint32_t damaged) {
   for_seeds([&](std::uint64_t seed) {

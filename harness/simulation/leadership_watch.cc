@@ -1,6 +1,7 @@
 #include "harness/simulation/leadership_watch.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace reel::harness {
 
@@ -73,6 +74,10 @@ void LeadershipWatch::Step::received(NodeId from, const PeerMessage& message) {
     peer.counted = counts ? now_ : kLongAgo;
   } else if (std::holds_alternative<AppendRequest>(message.body) ||
              std::holds_alternative<SnapshotOffer>(message.body)) {
+    const auto* append = std::get_if<AppendRequest>(&message.body);
+    if (append != nullptr && message.term < core.term() && node::LateAppends::is_large(*append) &&
+        std::exchange(one.late_term, message.term) != message.term)
+      ++one.late_terms;
     if (!is_of_the_leader) return;
     one.heard_leader = now_;
     one.idle_since.reset();
@@ -154,7 +159,7 @@ void LeadershipWatch::Step::audit(const node::Group& group) {
   // A timer takes up to 2 T, and a node with damage lets one pass.
   const io::Duration timers = timeout_ * (is_armed(rare_place("group.election_timer_long")) ? 8 : 4);
   const io::Duration pause = one.led_in_vain ? node::CampaignBackoff::pause_max(timeout_) : io::Duration{};
-  if (life_.awake - *one.idle_since > timers + pause)
+  if (life_.awake - *one.idle_since > timers + pause + node::LateAppends::loyalty(one.late_terms, timeout_))
     complain(group.id(), "a node that hears no leader does not campaign");
 }
 

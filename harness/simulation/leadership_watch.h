@@ -6,7 +6,7 @@
 //   CheckQuorum   a leader that no majority has answered for 2 T is none any more; one that a majority has answered within T stays (§6.2),
 //                 unless it has damage, misses a peer, and has committed nothing within T
 //   timers        a leader speaks to each peer once in a heartbeat interval; who hears no leader campaigns within 4 T,
-//                 and a pause more if it has led in vain with damage (node/partial_partition.h)
+//                 and a pause more if it has led in vain with damage (node/partial_partition.h), or large appends came late (node/late_appends.h)
 //
 // Each node is judged by its own clock, and by what it was told, so all of this holds under every fault. Time in which it had asked to be
 // woken, and was not, does not count against it. Rare branches that bend a rule excuse that rule.
@@ -53,6 +53,8 @@ class LeadershipWatch {
     bool has_committed = false;              // in this role
     io::Instant committed_at = kLongAgo;     // the last time
     bool led_in_vain = false;                // with damage, and nothing was committed since
+    Term late_term;                          // of the last large append that came when its term was over
+    std::uint32_t late_terms = 0;            // how often that was another one
     std::vector<Peer> peers;                 // by node; anew with each role
   };
   struct Life {
