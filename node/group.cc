@@ -278,13 +278,9 @@ bool Group::fire_timers(Context& context) {
 
 void Group::time_out(raft::Timer timer, Context& context) {
   const io::Instant now = context.now.monotonic;
-  if (timer == raft::Timer::election && campaign_backoff_.waits(now) && !core_.faults().empty()) {
-    note(NoteMark{"group.campaign_backs_off"}, context);
-    raft::SetTimer again{timer};
-    return handle(again, context);
-  }
-  if (timer == raft::Timer::election && is_loyal(now)) {
-    note(NoteMark{"group.waits_for_a_large_append"}, context);
+  const bool backs_off = campaign_backoff_.waits(now) && !core_.faults().empty();
+  if (timer == raft::Timer::election && (backs_off || is_loyal(now))) {
+    note(NoteMark{backs_off ? "group.campaign_backs_off" : "group.waits_for_a_large_append"}, context);
     raft::SetTimer again{timer};
     return handle(again, context);
   }
