@@ -273,15 +273,24 @@ TEST(Scenarios, ALogIsPackedThoughTheSegmentsBeforeItCannotBeOpened) {
       ASSERT_GT(cluster.rot_snapshots(2, false, SIZE_MAX, 1), 0u);
       wait_for(client, [&] { return cluster.seen("group.damaged_snapshot_goes") > 0; });
       cluster.restart(3);
+      client.sleep(kSoon);  // asked by 3, node 2 packs what it has; to that its mender sees
+      commit(client, noise(4));
       expect_agreement(cluster, client, 3);
       cluster.isolate(2);
-      commit_and_save_at(cluster, client, 1, 4);
-      commit_and_save_at(cluster, client, 3, 6);
-      ASSERT_TRUE(client.transfer(3));  // the log of node 1 waits for its mender, and has all that 2 lacks
-      wait_for(client, [&] { return cluster.leader() == 3; });
+      for (const std::uint32_t node : {1, 3}) cluster.deny_segments(node, false);  // else their logs wait
+      client.sleep(kSoon);
+      for (const std::uint64_t first : {5, 7}) commit_and_save_at(cluster, client, 3, first);
+      for (const std::uint32_t node : {1, 3}) cluster.crash(node);
+      cluster.deny_segments(3);
+      cluster.restart(3);
       cluster.heal();
       client.sleep(io::seconds(20));
-      expect_the_copy_to_serve(cluster, client);
+      EXPECT_EQ(cluster.applied(2), 9u);
+      EXPECT_GT(cluster.log_begins(2), 8u) << "it has come by a snapshot";
+      cluster.crash(3);
+      cluster.deny_segments(2, false);
+      client.sleep(io::seconds(20));
+      for (const std::uint64_t id : {2, 4}) expect_to_read(client, id, noise(id));
     });
   });
 }
