@@ -340,12 +340,14 @@ void Group::mind_damage(Context& context) {
 }
 
 // Once in an election timeout (partial_partition.h). Nobody can take over who waits for an entry that is damaged here.
+// A state that stands at one needs no silent voter: the order by which all others have dropped it may lie behind it.
 void Group::mind_stall(Context& context) {
   if (core_.role() != Role::leader || core_.resolving()) return;
   const io::Instant now = context.now.monotonic;
   const bool has_committed = std::exchange(commit_at_look_, core_.commit()) != core_.commit();
   const bool waits = !has_committed && core_.commit() < core_.last_index();
-  stall_patience_.look(waits || refuses_for_space(context), misses_a_voter(now));
+  const bool stands = state_.applied() < core_.commit() && core_.fault_at(state_.applied() + 1) != nullptr;
+  stall_patience_.look(stands || waits || refuses_for_space(context), stands || misses_a_voter(now));
   if (!stall_patience_.is_over()) return;
   if (hand_over_by_lot(core_.last_index(), context)) return stall_patience_.made_room();
   if (!waits || core_.faults().empty()) return;

@@ -32,7 +32,8 @@ class CampaignBackoff {
 };
 
 // Heartbeats are answered by whose disk hangs or is full, too, and by who waits for what the leader cannot give. So a leader makes room
-// when its work has stood still for 8 T while a voter was silent; the next time after twice as long, up to 1024 T.
+// when its work has stood still for 8 T while a voter was silent, or its state at a damaged entry; the next time after twice as
+// long, up to 1024 T.
 class StallPatience {
  public:
   // Once in T.

@@ -55,6 +55,40 @@ TEST(Scenarios, WhatRotsHereAndIsDroppedElsewhereIsLeftBehind) {
   }
 }
 
+// Seed 11000157. The order to drop it lay behind the entry that the leader could not apply: it never learned that it asked in vain.
+TEST(Scenarios, ALeaderWhoseStateStandsAtDamageMakesRoom) {
+  for (const bool all_are_there : {false, true}) {
+    for_seeds([all_are_there](std::uint64_t seed) {
+      Cluster cluster({.seed = seed, .segment_bytes = 8192, .cache_bytes = 1});
+      expect_run(cluster, [&](Client& client) {
+        const std::uint32_t old = next_leader(cluster, client);
+        const auto [node, other] = others_than(old);
+        cluster.fill_disk(node);  // it packs nothing
+        for (std::uint64_t i = 0; i < 120; ++i) commit(client, noise(i));
+        ASSERT_TRUE(client.drop_before(60));
+        wait_for(client, [&] { return cluster.first_kept(old) > 5 && cluster.first_kept(other) > 5; });
+        client.sleep(io::milliseconds(20));  // until the files are gone
+        cluster.crash(other);
+        commit(client, "without this nobody is elected");
+        for (const std::uint32_t each : {old, node}) cluster.crash(each);
+        cluster.fill_disk(node, false);
+        cluster.restart(node);
+        client.sleep(io::seconds(1));
+        const std::uint64_t term = cluster.term(node);
+        cluster.restart(other);
+        // Who knows of damage when it is elected asks its voters, and hears of their snapshots.
+        wait_for(client, [&] { return cluster.term(node) > term; }, io::microseconds(50));
+        ASSERT_EQ(cluster.applied(node), 0u);
+        ASSERT_GT(cluster.rot(node, noise(5).substr(100, 20)), 0u);
+        if (all_are_there) cluster.restart(old);
+        commit(client, "goes on");
+        client.sleep(kSoon);
+        EXPECT_EQ(cluster.applied(node), 122u);
+      });
+    });
+  }
+}
+
 // After a start the state places nothing before its snapshot: the node could not tell that this body was dropped, and asked for ever.
 TEST(Scenarios, WhatRotsBeforeTheStateAndIsDroppedIsLeftBehind) {
   for_seeds([](std::uint64_t seed) {
