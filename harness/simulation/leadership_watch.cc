@@ -1,9 +1,27 @@
 #include "harness/simulation/leadership_watch.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace reel::harness {
+namespace {
+
+// What node/late_appends.h and node/partial_partition.h promise, said once more: by the node's own functions no bug in them would show.
+bool is_large(const AppendRequest& append) {
+  std::uint64_t bytes = 0;
+  for (const Entry& entry : append.entries) bytes += entry.identity.size;
+  return bytes >= 2048;
+}
+
+io::Duration loyalty_max(std::uint32_t late_terms, io::Duration timeout) {
+  constexpr std::array<std::int64_t, 6> kTimeouts{0, 0, 4, 8, 16, 32};
+  return timeout * kTimeouts[std::min<std::size_t>(late_terms, kTimeouts.size() - 1)];
+}
+
+io::Duration pause_max(io::Duration timeout) { return std::max(io::seconds(6), timeout * 8); }
+
+}  // namespace
 
 // One step of one node.
 class LeadershipWatch::Step {
@@ -75,7 +93,7 @@ void LeadershipWatch::Step::received(NodeId from, const PeerMessage& message) {
   } else if (std::holds_alternative<AppendRequest>(message.body) ||
              std::holds_alternative<SnapshotOffer>(message.body)) {
     const auto* append = std::get_if<AppendRequest>(&message.body);
-    if (append != nullptr && message.term < core.term() && node::LateAppends::is_large(*append) &&
+    if (append != nullptr && message.term < core.term() && is_large(*append) &&
         std::exchange(one.late_term, message.term) != message.term)
       ++one.late_terms;
     if (!is_of_the_leader) return;
@@ -158,8 +176,8 @@ void LeadershipWatch::Step::audit(const node::Group& group) {
   if (!one.idle_since) one.idle_since = life_.awake;
   // A timer takes up to 2 T, and a node with damage lets one pass.
   const io::Duration timers = timeout_ * (is_armed(rare_place("group.election_timer_long")) ? 8 : 4);
-  const io::Duration pause = one.led_in_vain ? node::CampaignBackoff::pause_max(timeout_) : io::Duration{};
-  if (life_.awake - *one.idle_since > timers + pause + node::LateAppends::loyalty(one.late_terms, timeout_))
+  const io::Duration pause = one.led_in_vain ? pause_max(timeout_) : io::Duration{};
+  if (life_.awake - *one.idle_since > timers + pause + loyalty_max(one.late_terms, timeout_))
     complain(group.id(), "a node that hears no leader does not campaign");
 }
 
