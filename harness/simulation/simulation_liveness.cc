@@ -264,10 +264,11 @@ void Simulation::heal_and_settle() {
 
 // Of a link on which heartbeats leave room for something else.
 std::uint32_t Simulation::kib_per_second_min() const {
-  constexpr std::int64_t kBytesPerHeartbeat = 512;  // a quarter of it is the heartbeat
+  // A quarter of it is the heartbeat; over RPC more than half, with the call around it and what the stream acknowledges.
+  const std::int64_t bytes_per_heartbeat = shape_.rpc ? 1024 : 512;
   const auto interval_of = [this](NodeId id) { return cluster_->options(id).group.heartbeat_interval.ns; };
   const std::int64_t shortest = interval_of(std::ranges::min(voters_, {}, interval_of));
-  return static_cast<std::uint32_t>(io::seconds(kBytesPerHeartbeat * total_).ns / shortest / 1024);
+  return static_cast<std::uint32_t>(io::seconds(bytes_per_heartbeat * total_).ns / shortest / 1024);
 }
 
 // Of a replica that is down, or lacks the partition: 0.
