@@ -531,6 +531,7 @@ class Group {
   bool has_last_copies(Index last, const Context& context) const;
   std::optional<segments::Position> place_of_log(const Context& context) const;
   std::optional<Mending> mending_before_catch_up(const Context& context) const;
+  bool is_mending_in_vain() const;
   bool mends_before_catch_up(Context& context);
   void begin_mending(const Mending& what, Context& context);
   void look_for_damage(Context& context);

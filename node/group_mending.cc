@@ -17,6 +17,15 @@ constexpr std::uint32_t kAsksInVain = 16;
 // And in so many times of an election, somebody who can help may have come back.
 constexpr std::int64_t kMendAgain = 10;
 
+// The entry before the segment that holds `entry`, if that has damage behind it; else `entry`. History reaches up to `end`.
+Index before_damaged_file(const std::vector<segments::Damage>& damages, Index entry, Index end) {
+  const auto found = std::ranges::find_if(damages, [&](const segments::Damage& damage) {
+    return damage.file.kind == segments::FileKind::segment && damage.problem != segments::Problem::missing &&
+           damage.first != Index() && damage.file.index <= entry && entry < damage.last_or(end);
+  });
+  return found == damages.end() ? entry : Index(found->file.index.value - 1);
+}
+
 }  // namespace
 
 // A slice of it, if it is due, and the next question to others.
@@ -114,25 +123,38 @@ std::optional<Mending> Group::mending_before_catch_up(const Context& context) co
   if (is_loading()) return std::nullopt;
   const segments::Position written = std::max(compactor_->written(), context.archive.reach(id_));
   const Index last = std::min(written.entry.index, state_.applied());
-  const Index behind = std::max(core_.base().index, setbacks_.mended_to);
-  if (last <= behind || !has_last_copies(last, context)) return std::nullopt;
-  const auto what = next_mending(context.archive, id_, written, low_water(context.cluster),
-                                 {.behind = {behind, behind}, .log = place_of_log(context)});
-  if (!what || what->first > last) return std::nullopt;
-  const bool goes = std::ranges::any_of(context.archive.damages(id_), [&](const segments::Damage& damage) {
-    return damage.file == segments::FileName{id_, segments::FileKind::segment, what->first} &&
-           why_needless(damage, context) != nullptr;
-  });
-  return goes ? std::nullopt : what;
+  const Index done = std::max(core_.base().index, setbacks_.mended_to);
+  if (last <= done || !has_last_copies(last, context)) return std::nullopt;
+  const std::vector<segments::Damage> damages = context.archive.damages(id_);
+  for (Index behind = before_damaged_file(damages, done, last);;) {
+    const auto what = next_mending(context.archive, id_, written, low_water(context.cluster),
+                                   {.behind = {behind, behind}, .log = place_of_log(context)});
+    if (!what || what->first > last) return std::nullopt;
+    const bool goes = std::ranges::any_of(damages, [&](const segments::Damage& damage) {
+      return damage.file == segments::FileName{id_, segments::FileKind::segment, what->first} &&
+             why_needless(damage, context) != nullptr;
+    });
+    if (!goes && what->last > done) return what;
+    REEL_ASSERT(what->last > behind);
+    behind = what->last;
+  }
 }
 
-// True while the mender or the archive is at work on the files. A node that is behind may be missed in the quorum, so it waits for its
-// own disk only, and once for each segment.
+// Of what the mender lacks before a catch-up. A node that is behind may be missed in the quorum, so it waits for its own disk only.
+// But a file is replaced as a whole: for what it has before the log, the others are asked for one round.
+bool Group::is_mending_in_vain() const {
+  const auto question = mender_->question();
+  if (!question || next_from_log()) return false;
+  const std::size_t round = 2 * core_.configuration().members().size();  // every other turn is the leader's
+  return question->index >= core_.first_index() || mends_in_vain_ >= round;
+}
+
+// True while the mender or the archive is at work on the files. Each segment has one try.
 bool Group::mends_before_catch_up(Context& context) {
   if (mender_ && !mender_->written()) {
     if (mender_->last() != setbacks_.mended_to) {
       mender_->give_up(context.out.disk);
-    } else if (mender_->question() && !next_from_log()) {
+    } else if (is_mending_in_vain()) {
       mender_->end_here(context.out.disk);
     }
   }

@@ -6,7 +6,8 @@
 // follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
 // A log does not let go of entries that history lacks before they are mended, unless the journal lacks room (Group::choose_front).
-// A catch-up, which takes the log's place, waits for one try of each such segment, but for no other node (Group::mends_before_catch_up).
+// A catch-up, which takes the log's place, waits for one try of each such segment; for other nodes only where that begins before the log
+// (Group::mends_before_catch_up).
 //
 // Nodes cut their history in different places, so others may have dropped the front of the segment that holds the low-water mark. Then
 // its rest is made anew under a name of its own, and the old file goes (is_superseded). Likewise if they lack what precedes the first

@@ -240,6 +240,71 @@ TEST(Scenarios, ACatchUpWaitsForWhatTheLogCanMend) {
   });
 }
 
+// A follower is cut off, whose newest segment has transactions 1 to 3, and whose log begins with 3: it got its state from another
+// node. Each of them fills several sectors. Who it is.
+constexpr std::size_t kSectorsOfBytes = 18000;
+std::uint32_t leave_behind_with_a_state_within_a_segment(Cluster& cluster, Client& client) {
+  commit_and_save_each(cluster, client, 0, 1);
+  const std::uint32_t behind = cluster.follower(1);
+  for (const std::uint64_t i : {1u, 2u}) {
+    commit(client, noise(i, kSectorsOfBytes));
+    client.sleep(io::seconds(1));
+    for (const std::uint32_t other : others_than(behind)) cluster.save(other);
+  }
+  commit(client, noise(3, kSectorsOfBytes));
+  client.sleep(io::seconds(1));
+  cluster.save(behind);
+  client.sleep(io::seconds(1));
+  cluster.crash(behind);
+  EXPECT_GT(cluster.rot_snapshots(behind, true), 0u);
+  cluster.restart(behind);
+  expect_agreement(cluster, client, 3);
+  EXPECT_EQ(cluster.log_begins(behind), 5u);
+  cluster.cut_from_peers(behind);
+  commit_and_save_each(cluster, client, 4, 7);
+  return behind;
+}
+
+// In the middle of such a transaction.
+std::size_t rot_packed(Cluster& cluster, std::uint32_t node, std::uint64_t id) {
+  return cluster.rot_history(node, noise(id, kSectorsOfBytes).substr(kSectorsOfBytes / 2, 20));
+}
+
+// Seed 12120305. That segment was passed over, as if it preceded the log.
+TEST(Scenarios, ACatchUpWaitsForASegmentThatBeginsBeforeTheLog) {
+  for (const bool needs_help : {false, true}) {
+    for_seeds([needs_help](std::uint64_t seed) {
+      Cluster cluster({.seed = seed, .segment_bytes = 1u << 17});
+      expect_run(cluster, [&](Client& client) {
+        const std::uint32_t behind = leave_behind_with_a_state_within_a_segment(cluster, client);
+        for (const std::uint32_t other : others_than(behind)) ASSERT_GT(rot_packed(cluster, other, 3), 0u);
+        if (needs_help) {  // of the one node that can give it
+          ASSERT_GT(rot_packed(cluster, behind, 1), 0u);
+          ASSERT_GT(rot_packed(cluster, others_than(behind)[seed % 2], 1), 0u);
+        }
+        return_with_damage(cluster, client, behind, [&] { return rot_packed(cluster, behind, 3); });
+        expect_agreement(cluster, client, 3);
+        client.sleep(io::seconds(30));
+        expect_to_read(client, 3, noise(3, kSectorsOfBytes));
+      });
+    });
+  }
+}
+
+// Could a node stay out of the quorum while it asks for the beginning of that segment, which nobody has?
+TEST(Scenarios, ACatchUpDoesNotWaitLongForWhatPrecedesTheLog) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 1u << 17});
+    expect_run(cluster, [&](Client& client) {
+      const std::uint32_t behind = leave_behind_with_a_state_within_a_segment(cluster, client);
+      for (std::uint32_t node = 1; node <= 3; ++node) ASSERT_GT(rot_packed(cluster, node, 1), 0u);
+      return_with_damage(cluster, client, behind, [&] { return rot_packed(cluster, behind, 3); });
+      client.sleep(io::seconds(3));
+      EXPECT_EQ(cluster.applied(behind), 7u) << cluster.inspect(behind);
+    });
+  });
+}
+
 // A catch-up may take hours, and nothing is mended meanwhile.
 TEST(Scenarios, ACatchUpYieldsToDamageThatIsFoundMeanwhile) {
   for_seeds([](std::uint64_t seed) {

@@ -730,6 +730,15 @@ std::size_t Cluster::rot_segments(std::uint32_t node, bool entirely, std::size_t
   return world_->rot_files(node, segments::FileKind::segment, entirely, newest, spared);
 }
 
+std::size_t Cluster::rot_history(std::uint32_t node, std::string_view bytes) {
+  const sim::Disk& disk = world_->world.disk(NodeId(node));
+  const auto wanted = [&](const sim::DiskSector& sector) {
+    const auto name = segments::name_from(sector.file);
+    return name && name->kind == segments::FileKind::segment && holds(disk, sector, bytes);
+  };
+  return world_->damage(node, wanted, rot_sector);
+}
+
 void Cluster::deny_snapshots(std::uint32_t node, bool denied) {
   world_->deny(NodeId(node), segments::FileKind::snapshot, denied);
 }

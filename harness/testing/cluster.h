@@ -246,6 +246,8 @@ class Cluster {
   // The same in its history.
   std::size_t rot_segments(std::uint32_t node, bool entirely, std::size_t newest = SIZE_MAX,
                            std::size_t spared = 0);
+  // As rot(), in its segments alone: what its log has of these bytes stays whole.
+  std::size_t rot_history(std::uint32_t node, std::string_view bytes);
   // The states that it has saved are whole, and cannot be opened, as if they had another owner.
   void deny_snapshots(std::uint32_t node, bool denied = true);
   // The same of its history.
