@@ -123,7 +123,9 @@ std::optional<model::Violation> HistoryWatch::on_group(const node::Group& group,
     const Index packed = std::min(group.state().applied(), archive.reach(group.id()).entry.index);
     if (auto found = decides(group, packed, archive, cluster.low_water(group.id()))) return found;
   }
-  if (std::exchange(here.lets_go, group.lets_go()) == group.lets_go() || !here.lets_go) return std::nullopt;
+  if (here.lets_go == group.lets_go()) return std::nullopt;
+  here.lets_go = group.lets_go();
+  if (!here.lets_go) return std::nullopt;
   const bool cannot_wait = std::ranges::any_of(effects.notes, [](const node::Note& note) {
     return is_mark(note, "group.log_cannot_wait_for_the_mender");
   });

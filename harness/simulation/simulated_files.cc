@@ -1,6 +1,7 @@
 #include "harness/simulation/simulated_files.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include "io/ports/assert.h"
 
@@ -14,7 +15,8 @@ FileContent left_of(const FileContent& cached, FileContent left, const std::func
   const std::size_t size = std::min(left.size(), cached.size());
   for (std::size_t at = 0; at < size; at += io::kSectorBytes) {
     const auto sector = std::span(cached).subspan(at, std::min<std::size_t>(io::kSectorBytes, size - at));
-    if (!std::equal(sector.begin(), sector.end(), &left[at]) && keeps()) std::ranges::copy(sector, &left[at]);
+    if (std::memcmp(sector.data(), &left[at], sector.size()) != 0 && keeps())
+      std::ranges::copy(sector, &left[at]);
   }
   return left;
 }

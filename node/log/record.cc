@@ -83,28 +83,29 @@ void append_record(std::vector<std::byte>& block, const TransactionInput& transa
 }
 
 std::optional<RecordView> parse_record(std::span<const std::byte> bytes) {
-  if (bytes.size() < kRecordHeaderBytes) return std::nullopt;
+  std::optional<RecordView> record;  // filled where it is returned: a copy would wait for each field's store
+  if (bytes.size() < kRecordHeaderBytes) return record;
   const std::byte* at = bytes.data();
   const auto data_bytes = load<std::uint32_t>(at + 4);
-  RecordView view;
+  RecordView& view = record.emplace();
   view.header = load<std::uint32_t>(at);
   view.write_locks = load<std::uint16_t>(at + 8);
   view.read_locks = load<std::uint16_t>(at + 10);
   view.append_locks = load<std::uint16_t>(at + 12);
   const std::size_t locks = std::size_t{view.write_locks} + view.read_locks + view.append_locks;
-  if (load<std::uint16_t>(at + 14) != 0 || data_bytes > kTransactionBytesMax ||
-      locks > kTransactionLocksMax) {
-    return std::nullopt;
-  }
   view.size = kRecordHeaderBytes + locks * kLockBytes + padded(data_bytes);
-  if (view.size > bytes.size()) return std::nullopt;
+  if (load<std::uint16_t>(at + 14) != 0 || data_bytes > kTransactionBytesMax ||
+      locks > kTransactionLocksMax || view.size > bytes.size()) {
+    record.reset();
+    return record;
+  }
   const auto based_on = load<std::uint64_t>(at + 16);
   if (based_on != 0) view.based_on = TxnId(based_on - 1);
   view.checksum = {load<std::uint64_t>(at + 24), load<std::uint64_t>(at + 32)};
   view.intent = load<std::uint64_t>(at + 40);
   view.locks = bytes.subspan(kRecordHeaderBytes, locks * kLockBytes);
   view.data = bytes.subspan(kRecordHeaderBytes + locks * kLockBytes, data_bytes);
-  return view;
+  return record;
 }
 
 std::optional<Survey> survey(std::span<const std::byte> block, std::uint32_t count) {
@@ -193,7 +194,7 @@ std::expected<EntryView, std::string_view> parse_entry(std::span<const std::byte
   for (std::uint16_t i = 0; i < view.header.sections; ++i) {
     if (rest.size() < kSectionHeaderBytes) return std::unexpected("section header cut off");
     const std::byte* section = rest.data();
-    SectionView one;
+    SectionView& one = view.sections.emplace_back();
     one.header.session = {load<std::uint64_t>(section), load<std::uint64_t>(section + 8)};
     one.header.first = Sequence(load<std::uint64_t>(section + 16));
     one.header.count = load<std::uint32_t>(section + 24);
@@ -210,7 +211,6 @@ std::expected<EntryView, std::string_view> parse_entry(std::span<const std::byte
     one.records = rest.subspan(0, one.header.bytes);
     rest = rest.subspan(one.header.bytes);
     transactions += one.header.transactions();
-    view.sections.push_back(one);
   }
   if (!rest.empty() || transactions != view.header.transactions) {
     return std::unexpected("entry whose counts do not add up");
