@@ -54,7 +54,8 @@ add_library(reel_refusal STATIC process/durable_file.cc process/interruption.cc 
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
                                             command/simulation_flags.cc command/trace.cc command/output_file.cc
-                                            command/screen.cc process/huge_pages.cc)
+                                            command/screen.cc process/huge_pages.cc command/bench_sim.cc
+                                            bench/process.cc bench/sim_costs.cc)
 target_link_libraries(reel_simulation_commands PUBLIC reel_campaign reel_refusal CLI11::CLI11 fmt::fmt
                       PRIVATE nlohmann_json::nlohmann_json)
 # Histories of any system, and their judges.
@@ -110,7 +111,7 @@ if(REEL_REAL)
   add_library(reel_bench STATIC bench/catch_up_watch.cc bench/cluster_status.cc bench/contention_load.cc bench/feed_load.cc
                                 bench/floor_node.cc bench/histogram.cc bench/history_workload.cc bench/interval.cc
                                 bench/journal_bodies.cc bench/load.cc bench/local_cluster.cc bench/machine.cc bench/mend_client.cc
-                                bench/open_load.cc bench/process.cc bench/session_load.cc bench/sim_costs.cc bench/stretch.cc)
+                                bench/open_load.cc bench/session_load.cc bench/stretch.cc)
   target_link_libraries(reel_bench PUBLIC reel_real_programs reel_history PRIVATE reel_journal_files)
   add_executable(reel main.cc command/admin.cc command/admin_backup.cc command/admin_group.cc command/admin_partition.cc
                  command/admin_restore.cc command/admin_retention.cc command/append.cc command/bench.cc

@@ -19,6 +19,7 @@ void add_trace(CLI::App& app, Run& run);
 void add_check(CLI::App& app, Run& run);
 void add_shrink(CLI::App& app, Run& run);
 void add_explore(CLI::App& app, Run& run);
+void add_bench_sim(CLI::App& bench, Run& run);
 
 // The real world.
 void add_node(CLI::App& app, Run& run);
