@@ -11,6 +11,7 @@
 #include "harness/bench/process.h"
 #include "harness/bench/sim_costs.h"
 #include "harness/campaign/campaign.h"
+#include "harness/campaign/campaign_report.h"
 #include "harness/command/bench_flags.h"
 #include "harness/command/command.h"
 #include "harness/command/simulation_flags.h"
@@ -18,13 +19,6 @@
 
 namespace reel::harness {
 namespace {
-
-std::uint64_t median(std::vector<std::uint64_t> values) {
-  if (values.empty()) return 0;
-  std::nth_element(values.begin(), values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2),
-                   values.end());
-  return values[values.size() / 2];
-}
 
 // Of the time of the measured runs, for what they cost to watch.
 constexpr double kCostsShare = 0.3;
@@ -92,9 +86,9 @@ Exit SimBench::run() const {
     out["seed_mib"] = {{"median", rounded(memory.median_mib)}, {"max", rounded(memory.largest_mib)}};
     out["seeds"] = report.seeds;
     out["failures"] = report.failures;
-    out["median_commits"] = median(report.commits_of);
-    out["median_faults"] = median(report.faults_of);
-    out["median_elections"] = median(report.elections_of);
+    out["median_commits"] = median_of(report.commits_of);
+    out["median_faults"] = median_of(report.faults_of);
+    out["median_elections"] = median_of(report.elections_of);
     fmt::print("{}\n", out.dump());
   } else {
     fmt::print(
@@ -107,7 +101,7 @@ Exit SimBench::run() const {
         "  {:.0f} commits/s, {:.1f} elections/s, {:.0f} faults/s; the median seed: {} commits, {} faults, {} "
         "elections\n",
         per_second(report.commits), per_second(report.elections), per_second(report.faults.fired_total()),
-        median(report.commits_of), median(report.faults_of), median(report.elections_of));
+        median_of(report.commits_of), median_of(report.faults_of), median_of(report.elections_of));
     fmt::print(
         "  {:.0f} different situations a minute; recording: {:.1f} % more processor time, {:.2f} bytes an "
         "event; {:.0f} "
