@@ -328,15 +328,18 @@ class WrongUse(Contract):
 
 
 class Directories(Contract):
-    def as_nobody(self):
-        """A prefix that runs a command without root's rights; skips where there is none."""
+    def bound_by_permissions(self):
+        """A prefix that takes from root the right to write anywhere; skips where it cannot be given up.
+
+        The user stays the same: another one may be unable to reach the checkout at all.
+        """
         if os.geteuid() != 0:
             return ()
-        for path in (self.directory, self.directory.parent):
-            path.chmod(path.stat().st_mode | 0o055)
-        prefix = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups")
-        if subprocess.run([*prefix, str(REEL), "--version"], capture_output=True).returncode != 0:
-            self.skipTest("nobody may not execute the program where it lies")
+        prefix = ("setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override")
+        read_only = self.directory / "read-only"
+        read_only.mkdir(mode=0o555)
+        if subprocess.run([*prefix, "test", "!", "-w", read_only], capture_output=True).returncode != 0:
+            self.skipTest("root cannot give up CAP_DAC_OVERRIDE here")
         return prefix
 
     def test_init_takes_only_new_directories(self):
@@ -355,7 +358,7 @@ class Directories(Contract):
 
     def test_init_where_it_may_not_write(self):
         """A refusal by the system must say where, and what to look at."""
-        prefix = self.as_nobody()
+        prefix = self.bound_by_permissions()
         self.directory.chmod(0o555)
         self.refused(FINDING, ["Permission denied", "permissions"], "node", "init", "--dir", self.directory / "data",
                      "--cluster", 7, "--node", 1, "--peer", "1=127.0.0.1:7101", prefix=prefix)
@@ -363,11 +366,9 @@ class Directories(Contract):
 
     def test_a_node_that_may_not_write(self):
         """A read-only directory must stop a node at its start, not at its first write."""
-        prefix = self.as_nobody()
+        prefix = self.bound_by_permissions()
         data = self.init()
         config = self.config()
-        if prefix:
-            os.chown(self.token_file(), 65534, 65534)
         for path in (data, *data.iterdir()):
             path.chmod(0o555)
         self.refused(FINDING, ["not writable", "permissions"], "node", "--config", config, prefix=prefix)
