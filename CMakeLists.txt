@@ -50,6 +50,10 @@ elseif(REEL_PROFILE STREQUAL "use")
   # A step of a node runs once through more code than a processor's first cache holds: what counts is that it is short, and lies
   # together. So no loop is unrolled. Of sources that no campaign runs there is no profile.
   add_compile_options(-fprofile-use -fno-unroll-loops -fno-peel-loops -fno-tracer -fomit-frame-pointer -Wno-missing-profile)
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    # With a profile GCC copies by `rep movsq`, which is slower than libc for the lengths that occur.
+    add_compile_options(-mstringop-strategy=libcall)
+  endif()
   add_link_options(-fprofile-use)
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
 endif()
