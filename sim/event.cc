@@ -38,48 +38,62 @@ void EventQueue::schedule(io::Instant time, std::uint64_t tie, EventSlot slot) {
   constexpr io::Duration kSoon = io::milliseconds(8);
   REEL_CHECK(time.ns >= 0 && tie < (1u << 24) && sequence_ < kSequenceMax);
   const Key key{static_cast<std::uint64_t>(time.ns), (tie << 40) | sequence_++, slot};
-  push(time - popped_at_ < kSoon ? soon_ : later_, key);
+  if (time - popped_at_ < kSoon && soon_.size() < kSoonMax) {
+    push_soon(key);
+  } else {
+    push_later(key);
+  }
 }
 
 EventSlot EventQueue::pop(io::Instant* time) {
   REEL_CHECK(!empty());
-  const bool is_soon = later_.empty() || (!soon_.empty() && soon_.front().before(later_.front()));
-  Heap& heap = is_soon ? soon_ : later_;
-  const Key first = heap.front();
-  drop_first(heap);
+  const bool is_soon = later_.empty() || (!soon_.empty() && soon_.back().before(later_.front()));
+  const Key first = is_soon ? soon_.back() : later_.front();
+  if (is_soon) {
+    soon_.pop_back();
+  } else {
+    drop_first_later();
+  }
   *time = popped_at_ = first.instant();
   return first.slot;
 }
 
-void EventQueue::push(Heap& heap, const Key& key) {
-  std::size_t hole = heap.size();
-  heap.push_back(key);
-  while (hole > 0) {
-    const std::size_t parent = (hole - 1) / 4;
-    if (!key.before(heap[parent])) break;
-    heap[hole] = heap[parent];
-    hole = parent;
-  }
-  heap[hole] = key;
+void EventQueue::push_soon(const Key& key) {
+  std::size_t hole = soon_.size();
+  soon_.push_back(key);
+  for (; hole > 0 && soon_[hole - 1].before(key); --hole) soon_[hole] = soon_[hole - 1];
+  soon_[hole] = key;
 }
 
-void EventQueue::drop_first(Heap& heap) {
-  const Key moved = heap.back();
-  heap.pop_back();
-  const std::size_t count = heap.size();
+void EventQueue::push_later(const Key& key) {
+  std::size_t hole = later_.size();
+  later_.push_back(key);
+  while (hole > 0) {
+    const std::size_t parent = (hole - 1) / 4;
+    if (!key.before(later_[parent])) break;
+    later_[hole] = later_[parent];
+    hole = parent;
+  }
+  later_[hole] = key;
+}
+
+void EventQueue::drop_first_later() {
+  const Key moved = later_.back();
+  later_.pop_back();
+  const std::size_t count = later_.size();
   if (count == 0) return;
   std::size_t hole = 0;
   for (std::size_t child = 1; child < count; child = 4 * hole + 1) {
     std::size_t least = child;
     const std::size_t end = child + 4 < count ? child + 4 : count;
     for (std::size_t other = child + 1; other < end; ++other) {
-      if (heap[other].before(heap[least])) least = other;
+      if (later_[other].before(later_[least])) least = other;
     }
-    if (!heap[least].before(moved)) break;
-    heap[hole] = heap[least];
+    if (!later_[least].before(moved)) break;
+    later_[hole] = later_[least];
     hole = least;
   }
-  heap[hole] = moved;
+  later_[hole] = moved;
 }
 
 }  // namespace reel::sim

@@ -1,5 +1,5 @@
 // What happens in a world, and the queue that orders it: (time, seeded tie, sequence). Events live in a pool
-// and carry their content; heaps hold 24-byte keys only, so sifting never moves a parcel.
+// and carry their content; only 24-byte keys are ordered, so that never moves a parcel.
 #pragma once
 
 #include <cstddef>
@@ -95,14 +95,17 @@ class EventQueue {
   // Every event that waits, with its time, in no order.
   template <class Visit>
   void visit(Visit&& visit) const {
-    for (const Heap* heap : {&soon_, &later_}) {
-      for (const Key& key : *heap) visit(key.instant(), chunks_[key.slot / kChunk][key.slot % kChunk]);
+    for (const std::vector<Key>* keys : {&soon_, &later_}) {
+      for (const Key& key : *keys) visit(key.instant(), chunks_[key.slot / kChunk][key.slot % kChunk]);
     }
   }
 
   bool empty() const { return soon_.empty() && later_.empty(); }
   std::size_t size() const { return soon_.size() + later_.size(); }
-  io::Instant next_time() const { return io::earliest(first_time(soon_), first_time(later_)); }
+  io::Instant next_time() const {
+    return io::earliest(soon_.empty() ? io::kNever : soon_.back().instant(),
+                        later_.empty() ? io::kNever : later_.front().instant());
+  }
   // Takes the first event; the queue is not empty.
   EventSlot pop(io::Instant* time);
 
@@ -118,20 +121,18 @@ class EventQueue {
     bool before(const Key& other) const { return rank() < other.rank(); }
   };
 
-  using Heap = std::vector<Key>;  // 4-ary: shallower than a binary heap, and four keys share two cache lines
-  static void push(Heap& heap, const Key& key);
-  static void drop_first(Heap& heap);
-  static io::Instant first_time(const Heap& heap) {
-    return heap.empty() ? io::kNever : heap.front().instant();
-  }
+  void push_soon(const Key& key);
+  void push_later(const Key& key);
+  void drop_first_later();
 
   static constexpr EventSlot kChunk = 256;
   void grow();
 
-  // Most events come within milliseconds, and are few at a time; planned faults and timers wait long, and are hundreds. Which heap
-  // an event lies in decides its cost, never its place in the order.
-  Heap soon_;
-  Heap later_;
+  // Most events come within milliseconds, and are few at a time; planned faults and timers wait long, and are hundreds. Where an
+  // event lies decides its cost, never its place in the order.
+  static constexpr std::size_t kSoonMax = 32;
+  std::vector<Key> soon_;   // sorted, the first at the back; at most kSoonMax
+  std::vector<Key> later_;  // a 4-ary heap: shallower than a binary one, and four keys share two cache lines
   io::Instant popped_at_{};
   std::vector<std::unique_ptr<Event[]>> chunks_;
   std::vector<EventSlot> free_;
