@@ -661,19 +661,23 @@ bool Group::rests() const {
 Group::Footprint Group::footprint() const {
   const std::size_t to_leader = queue_.size() + waiters_.size() + restoring_.size() + read_contexts_.size() +
                                 (coordinator_ ? coordinator_->calls() : 0);
-  std::uint64_t bytes_read = 0;
-  std::uint64_t largest = 0;
-  for (const auto& [index, body] : read_cache_) {
-    bytes_read += body.size();
-    largest = std::max<std::uint64_t>(largest, body.size());
-  }
   return {.calls = to_leader + feeds_.size() + lookups_.size() + reads_ready_.size(),
           .calls_to_leader = to_leader,
           .asks = asks_.size(),
           .sessions_in_flight = overlay_.sessions(),
           .first_in_tail = core_.last_index() + 1 - tail_.size(),
-          .bytes_read = bytes_read - largest,
+          .bodies_read = bodies_read_,
           .loading = is_loading()};
+}
+
+std::uint64_t Group::bytes_read() const {
+  std::uint64_t bytes = 0;
+  std::uint64_t largest = 0;
+  for (const auto& [index, body] : read_cache_) {
+    bytes += body.size();
+    largest = std::max<std::uint64_t>(largest, body.size());
+  }
+  return bytes - largest;
 }
 
 GroupStatus Group::status() const {

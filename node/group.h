@@ -247,17 +247,19 @@ class Group {
   std::size_t queued() const { return queue_.size(); }
   // Messages that wait until what they promise is durable.
   std::size_t held() const { return held_.size(); }
-  // What it keeps in memory for others, for whoever looks for leaks: counted anew, in O(bodies that were read back).
+  // What it keeps in memory for others, for whoever looks for leaks: counted anew, in O(1).
   struct Footprint {
     std::size_t calls = 0;            // without an answer; appends and resolves also when they are cancelled
     std::size_t calls_to_leader = 0;  // of them: what only a leader can go on with
     std::size_t asks = 0;             // of other nodes, without an answer
     std::size_t sessions_in_flight = 0;  // of entries that are not applied
     Index first_in_tail;                 // from there on the log's bodies are at hand
-    std::uint64_t bytes_read = 0;        // of other bodies that are, but for the largest
+    std::uint64_t bodies_read = 0;       // how many others it has ever read back and kept
     bool loading = false;                // it has no state that it could answer from
   };
   Footprint footprint() const;
+  // Of those that it still keeps, but for the largest: counted anew, in O(bodies). It grows only with `bodies_read`.
+  std::uint64_t bytes_read() const;
   // When the timer fires; kNever if it is not set.
   io::Instant timer(raft::Timer timer) const { return deadlines_[static_cast<std::size_t>(timer)]; }
   // The message of the error that stopped this group, if one did.
@@ -644,6 +646,7 @@ class Group {
   std::map<Index, Bytes> read_cache_;
   std::deque<Index> read_order_;
   std::uint64_t read_bytes_ = 0;
+  std::uint64_t bodies_read_ = 0;
   std::map<io::DiskOpId, ReadInFlight> reads_;
   std::deque<raft::Outgoing> waiting_sends_;
   std::map<Index, std::uint32_t> suspects_;  // how often a body could not be read; they are read alone

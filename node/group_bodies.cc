@@ -185,6 +185,7 @@ void Group::keep(Index index, Bytes payload) {
   if (bytes < io::kSectorBytes / 2) payload = Bytes::copy_of(payload.span());
   if (!read_cache_.emplace(index, std::move(payload)).second) return;
   read_bytes_ += bytes;
+  ++bodies_read_;
   read_order_.push_back(index);
 }
 

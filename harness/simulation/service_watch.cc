@@ -61,7 +61,8 @@ ServiceWatch::Finding check_feed(const node::Node& node, const FeedCall& feed, c
   return std::nullopt;
 }
 
-ServiceWatch::Finding check_footprints(const node::Node& node, std::size_t open) {
+ServiceWatch::Finding check_footprints(const node::Node& node, std::size_t open,
+                                       std::vector<std::uint64_t>& bodies_read) {
   std::size_t held = 0;
   for (GroupId id(1); const node::Group* group = node.group(id); ++id) {
     const node::Group::Footprint footprint = group->footprint();
@@ -74,8 +75,11 @@ ServiceWatch::Finding check_footprints(const node::Node& node, std::size_t open)
     if (!proposes && footprint.sessions_in_flight + group->locks_in_flight().size() > 0)
       return model::violation("footprint", "group ", id,
                               " keeps sessions or locks of entries that are not in flight");
-    if (footprint.bytes_read > node.options().group.read_cache_bytes)
-      return model::violation("footprint", "group ", id, " keeps ", footprint.bytes_read,
+    if (bodies_read.size() < id.value) bodies_read.resize(id.value);
+    const bool has_read =
+        std::exchange(bodies_read[id.value - 1], footprint.bodies_read) != footprint.bodies_read;
+    if (has_read && group->bytes_read() > node.options().group.read_cache_bytes)
+      return model::violation("footprint", "group ", id, " keeps ", group->bytes_read(),
                               " bytes that it has read back");
   }
   if (held == open) return std::nullopt;
@@ -116,7 +120,7 @@ ServiceWatch::Finding ServiceWatch::on_step(const node::Node& node, const io::No
   life.steps = 0;
   for (const io::CallId call : life.cancelled) life.open.erase(call);
   life.cancelled.clear();
-  if (Finding wrong = check_footprints(node, life.open.size())) return wrong;
+  if (Finding wrong = check_footprints(node, life.open.size(), life.bodies_read)) return wrong;
   for (const node::Note& note : effects.notes) {
     const auto* appended = std::get_if<node::NoteAppended>(&note);
     if (appended == nullptr || !std::holds_alternative<node::ReceivedParcel>(event)) continue;

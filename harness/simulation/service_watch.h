@@ -44,6 +44,8 @@ class ServiceWatch {
         cancelled;  // since the last audit, and still among the open ones: an answer may cross that
     std::uint64_t on_disk = 0;  // requests without a result
     std::uint32_t steps = 0;    // since the last audit
+    std::vector<std::uint64_t>
+        bodies_read;  // by partition, at the last audit: a cache is counted only if it got more
   };
 
   static void on_event(Life& life, const node::Node& node, io::Instant now, const node::Event& event);
