@@ -15,6 +15,7 @@ std::string words_of(const BankRequest& request) {
 BankOracle::Finding BankOracle::committed(TxnId id, const BankOperation& operation) {
   if (id < next_) return std::nullopt;
   next_ = id + 1;
+  totals_.resize(next_.value, totals_.empty() ? 0 : totals_.back());
   const auto [at, first] = committed_.try_emplace(operation.request, Committed{id, operation.attempt});
   if (!first) {
     return violation("bank-twice", words_of(operation.request), " stands in the log as transaction ",
@@ -38,7 +39,7 @@ BankOracle::Finding BankOracle::book(TxnId id, const BankOperation& operation) {
     case Verb::open: account.open = true; return std::nullopt;
     case Verb::deposit:
       account.balance += operation.amount;
-      came_in_ += operation.amount;
+      totals_.back() += operation.amount;
       return std::nullopt;
     case Verb::transfer: {
       Account& to = accounts_[operation.to];
@@ -57,7 +58,7 @@ BankOracle::Finding BankOracle::book(TxnId id, const BankOperation& operation) {
                          std::uint64_t{operation.account}, " and pays out ", operation.amount,
                          ", but its balance is ", balance);
       }
-      went_out_ += balance;
+      totals_.back() -= balance;
       account = {};
       return std::nullopt;
   }
@@ -94,6 +95,16 @@ BankOracle::Finding BankOracle::judge(const BankRequest& request, const Told& to
   return std::nullopt;
 }
 
+BankOracle::Finding BankOracle::viewed(std::optional<TxnId> applied, std::uint64_t held) const {
+  if (applied && *applied >= next_)
+    return violation("bank-total", "a view stands at transaction ", *applied, ", which is not in the log");
+  const std::uint64_t total = applied ? totals_[applied->value] : 0;
+  if (held == total) return std::nullopt;
+  return violation("bank-total", "the accounts hold ", held, " in a view of ",
+                   applied ? applied->value + 1 : 0, " transactions, which have left ", total,
+                   " in the bank");
+}
+
 BankOracle::Finding BankOracle::finish() const {
   for (const auto& [request, told] : told_) {
     if (told.outcome == BankOutcome::committed && !committed_.contains(request)) {
@@ -101,11 +112,7 @@ BankOracle::Finding BankOracle::finish() const {
                        ", and is not in the log");
     }
   }
-  std::uint64_t held = 0;
-  for (const auto& [number, account] : accounts_) held += account.balance;
-  if (held + went_out_ == came_in_) return std::nullopt;
-  return violation("bank-total", "the accounts hold ", held, ", but ", came_in_, " came in and ", went_out_,
-                   " went out");
+  return std::nullopt;
 }
 
 }  // namespace reel::model

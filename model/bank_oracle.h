@@ -8,7 +8,7 @@
 //   bank-twice    one submit stands in the log twice
 //   bank-outcome  a submit's outcome is not true: committed and not there, or not with what was executed last; said never
 //                 to commit and there; or told twice
-//   bank-total    what the accounts hold is not what came in and did not go out
+//   bank-total    what the accounts hold in a teller's view is not what had come in and not gone out where that view is said to stand
 //
 // Cost: O(log submits) an operation. Memory: about 150 bytes a submit.
 #pragma once
@@ -52,6 +52,8 @@ class BankOracle {
   // What a client was told of its submit, and which execution was its last. `id`: committed.
   [[nodiscard]] Finding told(const BankRequest& request, BankOutcome outcome, TxnId id,
                              std::uint64_t attempt);
+  // What all accounts hold together in a view of the log up to and with `applied`; nullopt: of none of it.
+  [[nodiscard]] Finding viewed(std::optional<TxnId> applied, std::uint64_t held) const;
   // At the end: what was told is there.
   [[nodiscard]] Finding finish() const;
 
@@ -76,8 +78,7 @@ class BankOracle {
   std::map<std::uint32_t, Account> accounts_;
   std::map<BankRequest, Committed> committed_;
   std::map<BankRequest, Told> told_;
-  std::uint64_t came_in_ = 0;
-  std::uint64_t went_out_ = 0;
+  std::vector<std::uint64_t> totals_;  // by transaction: what had come in and not gone out after it
 };
 
 }  // namespace reel::model

@@ -54,6 +54,25 @@ TEST(BankOracle, ConvictsWhatTheBankForbids) {
   EXPECT_EQ(bank.commit(Verb::close, 1, 4), "bank-rule");
 }
 
+// A teller could work on a view with money too much or too little, or on another one than it names as its base.
+TEST(BankOracle, ConvictsAViewThatHoldsAnotherSum) {
+  Bank bank;
+  EXPECT_EQ(bank.commit(Verb::open, 1), "");
+  EXPECT_EQ(bank.commit(Verb::open, 2), "");
+  EXPECT_EQ(bank.commit(Verb::deposit, 1, 100), "");
+  EXPECT_EQ(bank.commit(Verb::transfer, 1, 60, 2), "");
+  EXPECT_EQ(bank.commit(Verb::close, 1, 40), "");
+  TxnId id;
+  for (const std::uint64_t total : {0, 0, 100, 100, 60}) {
+    EXPECT_EQ(oracle_of(bank.oracle.viewed(id, total)), "");
+    EXPECT_EQ(oracle_of(bank.oracle.viewed(id, total + 1)), "bank-total");
+    ++id;
+  }
+  EXPECT_EQ(oracle_of(bank.oracle.viewed(id, 60)), "bank-total") << "beyond the log";
+  EXPECT_EQ(oracle_of(bank.oracle.viewed(std::nullopt, 0)), "");
+  EXPECT_EQ(oracle_of(bank.oracle.viewed(std::nullopt, 60)), "bank-total");
+}
+
 // A submit that commits twice could look like two.
 TEST(BankOracle, ConvictsASubmitThatCommitsTwice) {
   Bank bank;

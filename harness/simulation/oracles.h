@@ -66,6 +66,8 @@ class Oracles final : public node::StepObserver {
   void burned(GroupId group, SessionId session, Sequence sequence);
   // What a submit of the bank ended in (model/bank_oracle.h).
   void banked(const model::BankRequest& request, model::BankOutcome outcome, TxnId id, std::uint64_t attempt);
+  // What all accounts hold in the view on which a teller executes one.
+  void bank_viewed(std::optional<TxnId> applied, std::uint64_t held) { take(bank_.viewed(applied, held)); }
   void feed_opened(GroupId group, NodeId reader, TxnId from);
   void fed(GroupId group, NodeId reader, const log::Transaction& transaction);
   // Of readers that do not get everything: with a filter, or from a time on.

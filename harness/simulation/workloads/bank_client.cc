@@ -119,6 +119,9 @@ io::Duration BankProgram::draw(client::SubmitId id) {
 // ---- execution --------------------------------------------------------------------------------------------------
 
 std::optional<client::Prepared> BankProgram::execute(const client::View& view) {
+  std::uint64_t held = 0;
+  for (const auto& [number, account] : accounts_) held += account.balance;
+  oracles_.bank_viewed(view.applied, held);
   Order& order = orders_.at(view.submit);
   if (view.refusal) check_refusal(order, *view.refusal, view.refused);
   order.attempts.emplace_back();
