@@ -166,7 +166,7 @@ class ViewProgram final : public io::Host {
   void end(std::uint64_t number, const client::SubmitOutcome& outcome);
   void check_resolved(const Ended& ended, const ResolveResult& result);
   // Registers a question, and returns what must be called at its end.
-  std::function<void()> question();
+  std::function<void()> question(io::Duration patience = kQuestionPatience);
 
   SharedClock clock_;
   io::Ports ports_;
@@ -492,7 +492,7 @@ void ViewProgram::flush() {
   for (const auto& [number, order] : orders_) {
     if (applied || !order.committed) before.push_back(number);
   }
-  const auto ended = question();
+  const auto ended = question(timeout);
   client_->flush(applied, timeout, [this, applied, before, due, ended](bool well) {
     ended();
     oracles_.mark(well ? "client.flushed" : "client.flush_late");
@@ -506,10 +506,11 @@ void ViewProgram::flush() {
   });
 }
 
-std::function<void()> ViewProgram::question() {
+std::function<void()> ViewProgram::question(io::Duration patience) {
   const std::uint64_t number = ++asked_;
-  questions_[number] = now() + kQuestionPatience + kSlack;
+  questions_[number] = now() + patience + kSlack;
   return [this, number] {
+    check_questions();  // it may have become late since the program last acted
     if (questions_.erase(number) == 0) complain("question-deadline", "a question was answered twice");
     linger();
   };
