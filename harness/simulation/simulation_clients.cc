@@ -249,6 +249,7 @@ void Simulation::add_group_clients() {
     plan.self = NodeId(kFirstClient + clients_.size());
     plan.nodes = nodes_from_anywhere(plan.self);
     plan.habits = draw_habits(plan.self);
+    plan.woke_at = [this, self = plan.self] { return woke_at(self); };
     plan.patience = shape_.group_patience;
     plan.report_delay = shape_.report_delay;
     plan.client = shape_.client;

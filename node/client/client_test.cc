@@ -442,6 +442,21 @@ TEST(Client, ClosesInTimeWhoeverIsAway) {
   EXPECT_EQ(bench.clock.alarm, io::kNever);
 }
 
+// With nothing else due so soon, a client could sleep past the timeout of its closing.
+TEST(Client, WakesForTheTimeoutOfItsClosing) {
+  Bench bench;
+  bench.mount(kFirst);
+  bench.submit(kFirst);
+  bench.settle();  // it has no session yet, so nothing can have committed
+  bool closed = false;
+  bench.client.close(io::milliseconds(20), [&] { closed = true; });
+  bench.client.pump();
+  bench.pass(io::milliseconds(19));
+  EXPECT_FALSE(closed);
+  bench.pass(io::milliseconds(2));
+  EXPECT_TRUE(closed);
+}
+
 // A slow application could fill the memory with what it has not applied, or starve the loop.
 TEST(Client, AsksForNoMoreThanIsToBePrefetchedAndAppliesALittleAtATime) {
   ClientOptions options = Bench::options();

@@ -6,6 +6,7 @@
 
 #include "harness/simulation/workloads/client_choices.h"
 #include "harness/simulation/workloads/insistent_caller.h"
+#include "harness/simulation/workloads/patience.h"
 #include "harness/simulation/workloads/programs.h"
 #include "harness/simulation/workloads/shared_clock.h"
 #include "node/client/client.h"
@@ -200,7 +201,10 @@ class MemberProgram final : public io::Host {
   }
   void leave() {
     if (std::exchange(leaving_, true)) return;
-    (void)client_->leave(kReaderGroup, plan_.patience * 2, [this](bool known) {
+    const io::Duration timeout = plan_.patience * 2;
+    (void)client_->leave(kReaderGroup, timeout, [this, due = now() + timeout](bool known) {
+      if (now() > std::max(due, plan_.woke_at()) + kSlack)
+        oracles_.complain("leave-deadline", "a member has left after it had to");
       oracles_.mark(known ? "group_reader.left" : "group_reader.left_without_a_word");
       leaving_ = false;
       join_or_stay_away();

@@ -5,13 +5,14 @@
 // A member is done with what it was handed at once, or after a while, or with part of it; fails at transactions, which it
 // tries again, skips or stops at; it leaves and joins, is slow to release, and crashes (then a new member comes). What happens
 // goes to the oracle (model/reader_group_oracle.h), and what is handed over to the feed's. At the end the group must have come to
-// the end of every partition, and each member must wait there for more.
+// the end of every partition, and each member must wait there for more. Leaving must end within its timeout (`leave-deadline`).
 //
 // A guest is a member that comes a few times, hardly long enough to be given a share, and then stays away. Without guests a group
 // never becomes smaller, and the next rebalancing heals whatever the last one has left undone.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <vector>
@@ -43,6 +44,7 @@ struct MemberPlan {
   io::Duration absence_mean{};     // before each visit
   client::ClientOptions client{};  // how calls are made; the rest is filled in
   io::Duration report_delay = io::milliseconds(100);
+  std::function<io::Instant()> woke_at;  // as in SubmitWatch::ended
   std::uint64_t seed = 0;
 };
 

@@ -167,6 +167,8 @@ class ViewProgram final : public io::Host {
   void check_resolved(const Ended& ended, const ResolveResult& result);
   // Registers a question, and returns what must be called at its end.
   std::function<void()> question(io::Duration patience = kQuestionPatience);
+  std::uint64_t begin_question(io::Duration patience);
+  void end_question(std::uint64_t number);
 
   SharedClock clock_;
   io::Ports ports_;
@@ -507,13 +509,20 @@ void ViewProgram::flush() {
 }
 
 std::function<void()> ViewProgram::question(io::Duration patience) {
-  const std::uint64_t number = ++asked_;
-  questions_[number] = now() + patience + kSlack;
-  return [this, number] {
-    check_questions();  // it may have become late since the program last acted
-    if (questions_.erase(number) == 0) complain("question-deadline", "a question was answered twice");
+  return [this, number = begin_question(patience)] {
+    end_question(number);
     linger();
   };
+}
+
+std::uint64_t ViewProgram::begin_question(io::Duration patience) {
+  questions_[++asked_] = now() + patience + kSlack;
+  return asked_;
+}
+
+void ViewProgram::end_question(std::uint64_t number) {
+  check_questions();  // it may have become late since the program last acted
+  if (questions_.erase(number) == 0) complain("question-deadline", "a question was answered twice");
 }
 
 void ViewProgram::ask() {
@@ -621,7 +630,9 @@ void ViewProgram::remount(GroupId group) {
 
 void ViewProgram::close() {
   closing_ = true;
-  client_->close(io::seconds(5), [this] {
+  // What is outstanding at its timeout is cancelled, and has its grace.
+  client_->close(kQuestionPatience, [this, number = begin_question(kQuestionPatience + kGrace)] {
+    end_question(number);
     oracles_.mark("client.closed");
     memory_.closed = true;
     plan_.canary->end();

@@ -6,7 +6,7 @@
 //   view-order      a view is applied to in order of id, each transaction once, from where it was mounted
 //   view-poison     nothing is applied past a poison transaction that was not skipped; failures are counted
 //   submit-outcome  each submission ends once, and as it says: what is told as applied is in the view, and is its own
-//   question-deadline   questions and flushes end in time
+//   question-deadline   questions, flushes and closing end in time
 //   flush           it waits for all that was before it, and is late only after its timeout
 //   high-water      a linearizable one is not below what anybody was told before
 //   lookup          it finds what is committed, and nothing else
