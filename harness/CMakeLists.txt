@@ -33,7 +33,7 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/stopping.cc replay/time_travel.cc replay/trace_difference.cc replay/trial.cc
             replay/other_worlds.cc replay/culprit.cc simulation/traffic.cc simulation/workloads/backup_client.cc
             simulation/service_watch.cc simulation/state_contents.cc simulation/leadership_watch.cc
-            simulation/simulation_canaries.cc simulation/caller_watch.cc simulation/coordinator_watch.cc
+            simulation/simulation_canaries.cc simulation/alarm_watch.cc simulation/caller_watch.cc simulation/coordinator_watch.cc
             simulation/workloads/callback_habits.cc simulation/workloads/submit_watch.cc
             simulation/workloads/submitting_program.cc simulation/workloads/backup_watch.cc simulation/simulated_files.cc
             simulation/workloads/backup_store.cc simulation/history_watch.cc simulation/libraries.cc)

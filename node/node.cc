@@ -119,7 +119,7 @@ void Node::on_event(const io::Now& now, const Event& event, Effects& out) {
       std::holds_alternative<Request>(event) || std::holds_alternative<Cancelled>(event);
   if (more_may_come &&
       !REEL_BUGGIFY(options_.rare, "node.looks_at_each_call", static_cast<std::uint64_t>(now.monotonic.ns))) {
-    out.wake_at = now.monotonic;
+    out.wake_at = idle_until_ = now.monotonic;
   } else {
     settle(now, out);
   }
@@ -610,6 +610,7 @@ void Node::settle(const io::Now& now, Effects& out) {
   for (std::size_t i = 0; i < groups_.size(); ++i) {
     next = io::earliest(next, due_[i] == kAwake ? groups_[i]->deadline() : due_[i]);
   }
+  idle_until_ = next;
   constexpr io::Duration kWorthHalving = io::milliseconds(1);  // or a step could ask for itself again
   const bool far = next != io::kNever && next > now.monotonic + kWorthHalving;
   if (far && REEL_BUGGIFY(options_.rare, "node.wakes_early", at)) {

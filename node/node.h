@@ -122,6 +122,8 @@ class Node {
   bool ready() const;                           // recovered and serving
   bool has_served() const { return serving_; }  // perhaps until it halted
   bool halted() const { return halted_; }
+  // Until then it has nothing to do unless something comes, as of its last step. It may have asked to be woken sooner.
+  io::Instant idle_until() const { return idle_until_; }
   const journal::Stamp& stamp() const { return stamp_; }
   StatusResult status() const;
   DiskReport disk_report() const;
@@ -230,6 +232,7 @@ class Node {
   io::Duration clock_ahead_;  // at the last step
   ClockSigns clocks_;         // looked at only when somebody listens
   Lsn marked_;                // durable() when the mark's delay began
+  io::Instant idle_until_{INT64_MIN};
   io::Instant mark_at_ = io::kNever;
   io::Instant manifest_at_ = io::kNever;
   bool lacks_space_ = false;           // as every group knows

@@ -122,7 +122,7 @@ const char* name_of(FailureClass kind) { return kClassNames[static_cast<std::siz
 FailureClass class_of_oracle(std::string_view oracle) {
   if (oracle == "liveness" || oracle == "rest" || oracle == "busy-loop" || oracle == "name-taken" ||
       oracle == "retry-storm" || oracle == "call-lost" || oracle == "call-overdue" ||
-      oracle == "availability" || oracle == "leadership" || oracle == "conduct")
+      oracle == "availability" || oracle == "leadership" || oracle == "conduct" || oracle == "oversleep")
     return FailureClass::liveness;
   if (oracle == "replay") return FailureClass::determinism;
   return FailureClass::safety;

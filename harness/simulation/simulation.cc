@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "harness/disk/provision.h"
+#include "harness/simulation/alarm_watch.h"
 #include "harness/simulation/coordinator_watch.h"
 #include "harness/simulation/disk_survey.h"
 #include "harness/simulation/forgetting.h"
@@ -98,6 +99,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   service_watch_ = std::make_unique<ServiceWatch>();
   leadership_watch_ = std::make_unique<LeadershipWatch>(voters_.size());
   coordinator_watch_ = std::make_unique<CoordinatorWatch>(voters_.size());
+  alarm_watch_ = std::make_unique<AlarmWatch>(voters_.size());
   add_step_observer(this);
   world().add_observer(this);
   world().counters().set_listener(this);
@@ -311,6 +313,7 @@ void Simulation::on_step(const node::Node& node, const io::Now& now, const node:
     auto found = service_watch_->on_step(node, now, event, effects);
     if (!found) found = leadership_watch_->on_step(node, now.monotonic, event, effects);
     if (!found) found = coordinator_watch_->on_step(node, now.monotonic, event, effects);
+    if (!found) found = alarm_watch_->on_step(node, now.monotonic, event, effects);
     if (found)
       bad_service_ = model::violation(found->oracle, found->sentence, "; it was node ", node.stamp().node,
                                       ", in event ", world().events());

@@ -44,6 +44,7 @@
 namespace reel::harness {
 
 struct RpcMachineOptions;
+class AlarmWatch;
 class CoordinatorWatch;
 class LeadershipWatch;
 class ServiceWatch;
@@ -289,6 +290,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<ServiceWatch> service_watch_;
   std::unique_ptr<LeadershipWatch> leadership_watch_;
   std::unique_ptr<CoordinatorWatch> coordinator_watch_;
+  std::unique_ptr<AlarmWatch> alarm_watch_;
   std::optional<model::Violation> bad_service_;  // the first that these three have found
   sim::Ledger ledger_;
   std::unique_ptr<ClusterMischief> mischief_;
