@@ -92,6 +92,7 @@ std::uint64_t CampaignReport::add(const RunRecord& record, std::uint64_t sources
   }
   ++seeds;
   if (record.repeated) ++repeated;
+  if (record.respin != 0) ++respun;
   events += record.events;
   simulated_ns += std::min(record.simulated_ns, INT64_MAX - simulated_ns);
   commits += record.commits;
@@ -153,7 +154,8 @@ std::uint64_t CampaignReport::chain() const {
 std::vector<std::string> missing_faults(const CampaignReport& report) {
   const SimulationOptions& simulation = report.simulation;
   std::vector<std::string> missing;
-  if (report.seeds < kSeedsForCoverage || simulation.setting == Setting::calm) return missing;
+  // A shape arms the same faults and rare branches in each of its worlds.
+  if (report.seeds - report.respun < kSeedsForCoverage || simulation.setting == Setting::calm) return missing;
   if (simulation.nodes && *simulation.nodes < 3) return missing;
   for (std::size_t kind = 0; kind < sim::kFaultKinds; ++kind) {
     const auto which = static_cast<sim::FaultKind>(kind);

@@ -36,6 +36,7 @@ class CampaignReport {
   std::uint64_t seeds = 0;
   std::uint64_t failures = 0;  // failing runs
   std::uint64_t repeated = 0;  // runs that were the same a second time
+  std::uint64_t respun = 0;    // of the runs: of a shape that another one has, too
   std::uint64_t events = 0;
   std::int64_t simulated_ns = 0;       // stops at 292 years
   std::optional<double> wall_seconds;  // of the campaign that ran last; merged ones have none
@@ -77,7 +78,7 @@ class CampaignReport {
   std::map<std::pair<std::uint64_t, std::uint64_t>, Run> runs_;  // by seed and respin
 };
 
-// Fault kinds that such a campaign must see fire and be noticed, and did not (design.md §11: from a thousand runs on); and rare
+// Fault kinds that such a campaign must see fire and be noticed, and did not (design.md §11: from a thousand shapes on); and rare
 // branches ("rare." and their names, node/rare.h) that it never took, if its workload reaches them. Empty for smaller ones, calm
 // ones, and those of fewer than three nodes: these can spare none, so the ledger refuses much, and peers notice most of the rest.
 [[nodiscard]] std::vector<std::string> missing_faults(const CampaignReport& report);

@@ -586,6 +586,23 @@ TEST(CampaignReports, MissWhatCouldHaveHappened) {
   EXPECT_EQ(missing_faults(report), Names());
 }
 
+// A search that returns to few shapes could be failed for what none of them arms.
+TEST(CampaignReports, OweCoverageByShapesNotByRuns) {
+  CampaignReport report;
+  report.simulation.faults = {sim::FaultKind::admin_snapshot};
+  RunRecord record;
+  for (record.seed = 1; record.seed < 1000; ++record.seed) {
+    for (const std::uint64_t respin : {0, 1}) {
+      record.respin = respin;
+      report.add(record);
+    }
+  }
+  EXPECT_TRUE(missing_faults(report).empty());
+  record.respin = 0;
+  report.add(record);
+  EXPECT_EQ(missing_faults(report), std::vector<std::string>{"admin.snapshot"});
+}
+
 // Text of a failure could end the XML around it.
 TEST(CampaignReports, AreWellFormedWhateverTheTextsAre) {
   CampaignReport report;
