@@ -291,7 +291,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<LeadershipWatch> leadership_watch_;
   std::unique_ptr<CoordinatorWatch> coordinator_watch_;
   std::unique_ptr<AlarmWatch> alarm_watch_;
-  std::optional<model::Violation> bad_service_;  // the first that these three have found
+  std::optional<model::Violation> bad_service_;  // the first that these four have found
   sim::Ledger ledger_;
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;
