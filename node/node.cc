@@ -683,8 +683,12 @@ void Node::keep_tables(const io::Now& now, Effects& out) {
     const GroupId id = group->id();
     const journal::GroupManifest& known = manifest_->groups().at(id);
     // Only what is durable here may be called committed here: recovery takes damage below this for rot.
-    const Index commit =
+    Index commit =
         std::min({group->core().commit(), group->core().durable_index(), group->state().applied()});
+    // A snapshot may have brought the state past a body that never became whole.
+    const auto& faults = group->core().faults();
+    const auto torn = std::ranges::find_if(faults, &raft::Fault::undecided);
+    if (torn != faults.end()) commit = std::min(commit, Index(torn->index.value - 1));
     if (commit <= known.commit) continue;
     journal::GroupManifest next = known;
     next.raise_commit({group->core().term_at(commit), commit});
