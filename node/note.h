@@ -2,6 +2,7 @@
 // production they are dropped. They are emitted by the host of the core (node/group.cc), where effects become facts.
 #pragma once
 
+#include <string_view>
 #include <variant>
 
 #include "node/client_message.h"
@@ -69,5 +70,10 @@ struct NoteMark {
 
 using Note = std::variant<NoteBooted, NoteHardState, NoteRole, NoteTruncated, NoteAppended, NoteDurable,
                           NoteCommitted, NoteApplied, NoteCompacted, NoteRestored, NoteMark>;
+
+[[nodiscard]] inline bool is_mark(const Note& note, std::string_view name) {
+  const auto* mark = std::get_if<NoteMark>(&note);
+  return mark != nullptr && mark->name == name;
+}
 
 }  // namespace reel::node

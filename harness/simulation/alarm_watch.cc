@@ -22,10 +22,8 @@ bool may_have_polled(const node::Node& node, const node::Effects& effects) {
   const auto opens = [](const io::DiskRequest& request) { return request.verb == io::DiskVerb::open; };
   const auto refuses = [](const node::Reply& reply) { return std::holds_alternative<CallError>(reply.body); };
   // This rare branch acts before its time, at whichever step comes.
-  const bool hands_over = std::ranges::any_of(effects.notes, [](const node::Note& note) {
-    const auto* mark = std::get_if<node::NoteMark>(&note);
-    return mark != nullptr && std::string_view(mark->name) == "node.hands_over";
-  });
+  const bool hands_over = std::ranges::any_of(
+      effects.notes, [](const node::Note& note) { return is_mark(note, "node.hands_over"); });
   return std::ranges::any_of(effects.disk.requests(), opens) ||
          std::ranges::any_of(effects.replies, refuses) ||
          (hands_over && node.options().rare.armed(rare_place("node.balances_early")));

@@ -87,11 +87,6 @@ bool can_be_made_again(const segments::BlockHead& block, const raft::Core& core)
   return block.end.entry.index > core.base().index && std::ranges::none_of(core.faults(), is_within);
 }
 
-bool is_mark(const node::Note& note, std::string_view name) {
-  const auto* mark = std::get_if<node::NoteMark>(&note);
-  return mark != nullptr && mark->name == name;
-}
-
 }  // namespace
 
 std::optional<model::Violation> HistoryWatch::on_step(const node::Node& node, const node::Effects& effects,
