@@ -239,7 +239,7 @@ void describe_progress(const raft::Core& core, std::string& out) {
     out += "  peer " + number(peer.value) + " " +
            (progress.state == raft::Progress::State::probe ? "probed" : "pipelined") + ", match " +
            number(progress.match.value) + ", next " + number(progress.next.value) + ", in flight " +
-           number(progress.inflight.size()) + (progress.recently_active ? "" : ", silent") + "\n";
+           number(progress.inflight.size()) + (progress.is_alive() ? "" : ", silent") + "\n";
   }
 }
 

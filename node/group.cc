@@ -320,7 +320,7 @@ void Group::mind_silent_disk(Context& context) {
   if (core_.role() != Role::leader || (waiting_sends_.empty() && state_.applied() == core_.commit())) return;
   const auto is_another_here = [this](NodeId node) -> std::uint64_t {
     const raft::Progress* peer = core_.progress_of(node);
-    return peer != nullptr && peer->recently_active && !peer->forgot ? 1 : 0;
+    return peer != nullptr && peer->is_alive() && !peer->forgot ? 1 : 0;
   };
   if (raft::quorum_value(core_.configuration(), is_another_here) == 0) return;
   note(NoteMark{"group.leaves_a_silent_disk"}, context);
@@ -418,7 +418,7 @@ bool Group::lacks_space(NodeId peer) const {
 std::vector<NodeId> Group::able_to_lead() const {
   std::vector<NodeId> able;
   for (const auto& [node, progress] : core_.progress()) {
-    const bool is_here = progress.recently_active && !progress.forgot && progress.match >= core_.commit();
+    const bool is_here = progress.is_alive() && !progress.forgot && progress.match >= core_.commit();
     if (is_here && core_.configuration().is_voter(node) && !lacks_space(node)) able.push_back(node);
   }
   return able;
@@ -696,7 +696,7 @@ GroupStatus Group::status() const {
   status.sessions = state_.sessions().size();
   if (status.role == Role::leader) {
     for (const auto& [node, progress] : core_.progress()) {
-      status.peers.push_back({node, progress.match, progress.recently_active});
+      status.peers.push_back({node, progress.match, progress.is_alive()});
     }
   }
   return status;

@@ -52,16 +52,14 @@ std::vector<Handover> LeaderBalance::decide(const std::vector<LeadershipView>& g
     for (const NodeId node : view.can_lead) leads.try_emplace(node, 0);
   }
   std::vector<Handover> handovers;
-  const std::vector<const LeadershipView*> led = movable(groups, self_);
-  unsettled_ = settled && std::ranges::none_of(led, &LeadershipView::hears_nobody) ? 0 : unsettled_ + 1;
-  // Off the beat, by the golden ratio: who misses a leader shortly before each of its heartbeats, or its own followers shortly after each
-  // check of its quorum, could always look just then.
+  unsettled_ = settled ? 0 : unsettled_ + 1;
+  // Off the beat, by the golden ratio: who misses a leader shortly before each of its heartbeats could always look just then.
   if (unsettled_ >= kUnsettledMax) due_ = now + interval_ * 618 / 1000;
   if (!settled) return handovers;
   std::size_t fewest = leads[self_];
   for (const auto& [node, count] : leads) fewest = std::min(fewest, count);
   const std::size_t moves_max = std::max<std::size_t>(1, (leads[self_] - fewest) / 4);
-  for (const LeadershipView* view : led) {
+  for (const LeadershipView* view : movable(groups, self_)) {
     if (handovers.size() == moves_max) break;
     NodeId best;
     for (const NodeId node : view->can_lead) {

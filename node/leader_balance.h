@@ -28,8 +28,6 @@ struct LeadershipView {
   std::vector<NodeId>
       can_lead;         // led by this node: other voters that are alive and hold all that is committed
   io::Instant since{};  // led by this node: from then on
-  bool hears_nobody =
-      false;  // led by this node: it has peers, and none of them can lead; so it is after each check of its quorum
 };
 
 struct Handover {

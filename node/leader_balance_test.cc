@@ -101,22 +101,6 @@ TEST(LeaderBalance, LooksLeaveTheBeatOfAMissedLeader) {
   EXPECT_TRUE(moved);
 }
 
-TEST(LeaderBalance, LooksLeaveTheBeatOfItsOwnChecksOfTheQuorum) {
-  // After each of them no follower counts as alive until it answers a heartbeat: every look could fall into that time.
-  const NodeId self(1), other(2);
-  LeaderBalance balance(self, kInterval);
-  balance.start(io::Instant{});
-  bool moved = false;
-  for (int look = 0; look < 20 && !moved; ++look) {
-    const io::Instant now = balance.due();
-    std::vector<LeadershipView> views{{GroupId(1), self, false, {other}}, {GroupId(2), self, false, {other}}};
-    views[0].hears_nobody = now.ns % kInterval.ns < kInterval.ns / 4;
-    if (views[0].hears_nobody) views[0].can_lead.clear();
-    moved = !balance.decide(views, now).empty();
-  }
-  EXPECT_TRUE(moved);
-}
-
 TEST(LeaderBalance, ANodeThatCannotLeadIsLeftAlone) {
   // Else the groups would be without a leader for an election, each second, for ever.
   Leaders leaders({1, 1, 1, 2, 2, 2});

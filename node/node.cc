@@ -325,7 +325,6 @@ void Node::balance(const io::Now& now, Effects& out) {
       view.leader = stamp_.node;
       view.can_lead = group->able_to_lead();
       view.since = group->leads_since();
-      view.hears_nobody = view.can_lead.empty() && !core.progress().empty();
     }
     views.push_back(std::move(view));
   }

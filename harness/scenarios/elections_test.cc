@@ -1,6 +1,7 @@
 // Elections and their liveness: S14 to S25 of the list of known hard bugs of consensus systems.
 #include <gtest/gtest.h>
 
+#include <set>
 #include <string>
 
 #include "harness/scenarios/script.h"
@@ -421,6 +422,26 @@ TEST(Scenarios, ATransferOutlastsTheBalance) {
         for (std::uint32_t each = 0; each < kPartitions; ++each) led += cluster.leader(each) == to ? 1 : 0;
         EXPECT_EQ(led, kPartitions / 3) << "another one has moved in its place";
       }
+    });
+  });
+}
+
+// From each check of its quorum to its next heartbeat a leader took nobody to be there: so it told operators, and its own balance.
+TEST(Scenarios, ALeaderKnowsAtEveryMomentWhoIsThere) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed});
+    expect_run(cluster, [&](Client& client) {
+      ASSERT_TRUE(client.append({.data = "first"}, 0, kSoon));
+      client.sleep(kSoon);
+      const std::uint32_t leader = cluster.leader();
+      const auto [one, other] = others_than(leader);
+      for (int look = 0; look < 3000; ++look) {
+        ASSERT_EQ(cluster.connected(leader), (std::set{one, other})) << "look " << look;
+        client.sleep(io::milliseconds(1));
+      }
+      cluster.crash(one);
+      client.sleep(kSoon);
+      EXPECT_EQ(cluster.connected(leader), std::set{other});
     });
   });
 }

@@ -767,6 +767,17 @@ void Cluster::fail_disk_once(std::uint32_t node, DiskError error) {
   world_->world.disk(NodeId(node)).fail_next(kind_of(error));
 }
 
+std::set<std::uint32_t> Cluster::connected(std::uint32_t node, std::uint32_t partition) const {
+  std::set<std::uint32_t> peers;
+  const node::Driver* driver = world_->cluster.driver(NodeId(node));
+  if (driver == nullptr) return peers;
+  const StatusResult status = driver->node().status();
+  for (const PeerStatus& peer : status.groups.at(partition).peers) {
+    if (peer.connected) peers.insert(peer.node.value);
+  }
+  return peers;
+}
+
 std::uint64_t Cluster::damaged(std::uint32_t node) const {
   const node::Driver* driver = world_->cluster.driver(NodeId(node));
   return driver == nullptr ? 0 : driver->node().status().damaged;

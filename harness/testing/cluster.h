@@ -20,6 +20,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -260,6 +261,8 @@ class Cluster {
   [[nodiscard]] std::uint64_t damaged(std::uint32_t node) const;
   // What it says of its disk in `reel status`; empty if it is down.
   [[nodiscard]] std::string disk_status(std::uint32_t node) const;
+  // The peers that it calls connected in `reel status`; none unless it leads the partition.
+  [[nodiscard]] std::set<std::uint32_t> connected(std::uint32_t node, std::uint32_t partition = 0) const;
   // Why it stopped for good, until it is started again; empty: it did not.
   [[nodiscard]] std::string stopped(std::uint32_t node) const;
   // What it answers to clients is lost; what they ask arrives.

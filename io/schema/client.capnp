@@ -605,7 +605,7 @@ struct Status {
   struct Peer {
     node @0 :UInt64;
     matchIndex @1 :UInt64;  # its log is known to equal the leader's up to here
-    connected @2 :Bool;
+    connected @2 :Bool;     # it answers the leader; false after two checks of the quorum without an answer
   }
 }
 

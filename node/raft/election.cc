@@ -1,6 +1,7 @@
 // Campaigns, votes and leadership (Raft §5.2, §5.4.1; PreVote and CheckQuorum: thesis §9.6, §6.2; transfer:
 // §3.10).
 #include <algorithm>
+#include <utility>
 
 #include "io/ports/assert.h"
 #include "node/raft/raft.h"
@@ -183,7 +184,7 @@ void Core::on_quorum_timeout(Output& out) {
   if (resolving_checked_ && !is_alone()) return become_follower(term(), {}, out);
   if (resolving_) prepare_to_make_room(out);
   if (role_ != Role::leader) return;
-  for (auto& [node, peer] : progress_) peer.recently_active = false;
+  for (auto& [node, peer] : progress_) peer.active_before = std::exchange(peer.recently_active, false);
   if (transfer_checked_ || REEL_BUGGIFY(options_.rare, "raft.transfer_given_up", term().value, round_))
     transfer_target_ = {};
   transfer_checked_ = true;

@@ -220,6 +220,21 @@ TEST(Raft, CheckQuorum) {
   EXPECT_SOUND(network);
 }
 
+TEST(Raft, APeerIsAliveUntilASecondCheckFindsItSilent) {
+  // Whoever asks just after a check of the quorum could find nobody there; or the dead could stay for ever.
+  TestNetwork network(3);
+  ASSERT_TRUE(network.elect(kA));
+  const auto is_alive = [&](NodeId peer) { return network.core(kA).progress_of(peer)->is_alive(); };
+  network.cut(kC, kA);
+  network.fire(kA, Timer::quorum);
+  EXPECT_TRUE(is_alive(kB));
+  EXPECT_TRUE(is_alive(kC));
+  network.heartbeat(kA);
+  network.fire(kA, Timer::quorum);
+  EXPECT_TRUE(is_alive(kB));
+  EXPECT_FALSE(is_alive(kC));
+}
+
 // ---- transfer
 
 TEST(Raft, TransferToALaggingTarget) {

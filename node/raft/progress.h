@@ -56,11 +56,15 @@ struct Progress {
   bool probe_sent = false;       // probe: an answer is awaited
   bool stalled = false;          // replicate: no acknowledgement since a heartbeat found appends in flight
   bool recently_active = false;  // answered since the last CheckQuorum
+  bool active_before = false;    // between that and the one before; no rule of the core reads it
   std::uint64_t round = 0;       // the highest round it answered
   Incarnation incarnation;       // of the life that gave `match`; a new life voids it
   bool forgot = false;           // what it promised before: its voice does not count
   InflightWindow inflight;       // replicate: in order of last
 
+  // For the host: whether the peer is there. By `recently_active` alone nobody would be, from each CheckQuorum to the next heartbeat.
+  // False once two checks have passed without an answer.
+  bool is_alive() const { return recently_active || active_before; }
   // Back to one message at a time, the next of which starts at `from`. Requires from > match.
   void become_probe(Index from);
   // The logs meet at match: pipeline from there, or from the first entry that there is, `first`.

@@ -313,8 +313,8 @@ std::uint64_t Core::digest() const {
   add(progress_.size());
   for (const auto& [node, peer] : progress_) {
     add(node.value, peer.state, peer.match.value, peer.next.value, peer.probe_sent, peer.stalled,
-        peer.recently_active, peer.round, peer.told.value, peer.incarnation.value, peer.forgot,
-        peer.inflight.digest());
+        peer.recently_active, peer.active_before, peer.round, peer.told.value, peer.incarnation.value,
+        peer.forgot, peer.inflight.digest());
   }
   add(round_, reads_.size());
   for (const PendingRead& read : reads_) add(read.context, read.index.value, read.round);
