@@ -756,6 +756,32 @@ TEST(Mender, ReplacesABrokenFileOnlyAsAWhole) {
   }
 }
 
+// Seed 16304. A catch-up had made it across the next name, and it gave way to its first entry.
+TEST(Mender, ReplacesAnUnopenedFileOnlyWhenAllBehindItIsWhole) {
+  Damaged nodes(3);
+  const auto files = nodes.follower.shelf.archive.files(kGroup, FileKind::segment);
+  const auto first_mended = [&](std::optional<std::size_t> lost, const MendingRound& round) {
+    journal::TestDisk::Image image = nodes.follower.shelf.disk.image();
+    if (lost) image.erase(text_of(files.at(*lost).name()));
+    journal::TestDisk disk(image);
+    disk.fault = [&](const io::DiskRequest& request) {
+      const bool is_denied = request.verb == io::DiskVerb::open && request.name == text_of(files[0].name());
+      return is_denied ? io::DiskStatus::io_error : io::DiskStatus::ok;
+    };
+    const auto what = next_mending(Shelf(disk).archive, kGroup, nodes.written, TxnId(), round);
+    return what ? what->first : Index();
+  };
+  const Index end = nodes.written.entry.index;
+  EXPECT_EQ(first_mended(std::nullopt, {.log_lacks_to = end}), Index(1));
+  for (std::size_t lost = 2; lost < files.size(); ++lost) {
+    const segments::Summary& file = files[lost];
+    EXPECT_EQ(first_mended(lost, {.log_lacks_to = end}), file.name().index);
+    EXPECT_EQ(first_mended(lost, {.behind = {file.end.entry.index}, .log_lacks_to = end}), Index())
+        << "nobody has it";
+    EXPECT_EQ(first_mended(lost, {.log_lacks_to = file.begin.entry.index}), Index(1)) << "the log has it";
+  }
+}
+
 // Could a file that cannot be read today give way to its own beginning, because it is larger than this node makes them?
 TEST(Mender, MakesRoomForAllOfAFileThatMayBeWhole) {
   Damaged nodes(3);

@@ -607,6 +607,7 @@ bool Group::pump(Context& context) {
   if (bodies && mender_) mend_at_ = context.now.monotonic;
   if (!catch_up_ && lacks_snapshot()) begin_catch_up(core_.base().index, whom_to_ask(), context);
   if (catch_up_) catch_up(context);
+  if (front_waits_ && context.lacks_room) mind_full_journal(context);
   if (!mender_ && mend_at_ <= context.now.monotonic) look_for_damage(context);
   if (mender_) mend(context);
   compact(context);

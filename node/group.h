@@ -334,7 +334,8 @@ class Group {
   struct Setbacks {
     std::uint32_t failures = 0;
     bool skipped = false;  // somebody lacked history that the log here may have
-    Index mended_to;       // the log was given to the mender up to here, whatever came of it
+    Index
+        mended_to;  // the log was given to the mender up to here, whatever came of it; also for a full journal
     bool any() const { return failures > 0 || skipped; }
   };
   // Where the log is to begin, when the manifest says so.
@@ -493,6 +494,7 @@ class Group {
   void keep_sealed(const std::vector<segments::Seal>& sealed, Context& context);
   bool makes_room(const Context& context) const;
   void choose_front(bool newest, Context& context);
+  void mind_full_journal(Context& context);
   std::size_t states_kept(const std::vector<segments::Summary>& snapshots, const Context& context) const;
   bool is_settled(const segments::Summary& snapshot, const Context& context) const;
   Index last_before(TxnId mark, const Context& context) const;
@@ -532,9 +534,9 @@ class Group {
   bool mend_from_log(Context& context);
   bool has_last_copies(Index last, const Context& context) const;
   std::optional<segments::Position> place_of_log(const Context& context) const;
-  std::optional<Mending> mending_before_catch_up(const Context& context) const;
+  std::optional<Mending> mending_before_log_goes(const Context& context) const;
   bool is_mending_in_vain() const;
-  bool mends_before_catch_up(Context& context);
+  bool mends_before_log_goes(NoteMark mark, Context& context);
   void begin_mending(const Mending& what, Context& context);
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;

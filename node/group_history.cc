@@ -169,10 +169,8 @@ std::pair<Index, std::uint64_t> Group::next_compaction(Index end) const {
   return {last, std::min(bytes, uncompacted_bytes_)};
 }
 
-// For the journal. A file of that which is only damaged waits with the log for the mender.
-bool Group::makes_room(const Context& context) const {
-  return context.pinned == id_ && (context.lacks_room || !front_waits_);
-}
+// For the journal. While the log waits for the mender, another state would free nothing.
+bool Group::makes_room(const Context& context) const { return context.pinned == id_ && !front_waits_; }
 
 // In most turns there is none.
 bool Group::has_reason_to_compact(const Context& context) const {
@@ -280,7 +278,7 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
 }
 
 // The log begins behind the oldest snapshot that is kept. Whoever holds up the whole journal keeps no more than it must.
-// What history lacks stays until it is mended, or the journal has no room for it.
+// What history lacks stays until it is mended; if the journal has no room for it, until the mender has tried.
 void Group::choose_front(bool newest, Context& context) {
   if (front_) return;
   const auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
@@ -293,10 +291,19 @@ void Group::choose_front(bool newest, Context& context) {
   if (last > compactor_->written().entry.index || last >= compactor_->next())
     return note(NoteMark{"group.log_waits_for_its_state"}, context);
   const bool has_last = has_last_copies(last, context);
-  front_waits_ = has_last && !(newest && context.lacks_room);
+  const bool is_urgent = newest && context.lacks_room;
+  front_waits_ = has_last && (!is_urgent ||
+                              mends_before_log_goes(NoteMark{"group.journal_waits_for_the_mender"}, context));
   if (front_waits_) return note(NoteMark{"group.log_waits_for_the_mender"}, context);
   if (has_last) note(NoteMark{"group.log_cannot_wait_for_the_mender"}, context);
   front_ = Front{front.end.entry, save_front(front, context)};
+}
+
+// In each turn while the log waits: the mender's tries follow each other, and end.
+void Group::mind_full_journal(Context& context) {
+  if (context.pinned != id_ || is_loading() || catch_up_) return;
+  front_waits_ = false;
+  choose_front(true, context);
 }
 
 std::uint64_t Group::save_front(const segments::Summary& snapshot, Context& context) {
@@ -409,7 +416,7 @@ bool Group::is_before_low_water(Index entry, const Context& context) const {
 // Nothing happens while others are at work on the files.
 void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
   if (context.now.monotonic < catch_up_again_at_) return;
-  if (catch_up_ || mends_before_catch_up(context)) return;
+  if (catch_up_ || mends_before_log_goes(NoteMark{"group.catch_up_waits_for_the_mender"}, context)) return;
   note(NoteMark{"group.needs_a_snapshot"}, context);
   std::optional<segments::Summary> here;
   segments::Position history = context.archive.reach(id_);
@@ -691,7 +698,7 @@ void Group::install(Context& context) {
   const EntryId last = snapshot.end.entry;
   const bool applied = last.index <= state_.applied();
   if (!installing_ && log_was_faster(last.index)) return end_catch_up(context);
-  if (!installing_ && mending_before_catch_up(context)) {  // found meanwhile; what was brought stays
+  if (!installing_ && mending_before_log_goes(context)) {  // found meanwhile; what was brought stays
     note(NoteMark{"group.catch_up_yields_to_the_mender"}, context);
     return end_catch_up(context);
   }

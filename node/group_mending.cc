@@ -35,6 +35,8 @@ void Group::mend(Context& context) {
   if (const segments::Seal* made = mender_->written()) {
     note(NoteMark{"group.segment_mended"}, context);
     context.archive.replace(*made, context.out.disk);
+    // Where it has ended early, the rest is a gap, which has a try of its own.
+    if (mender_->last() == setbacks_.mended_to) setbacks_.mended_to = made->summary.end.entry.index;
     mender_.reset();
     mend_at_ = now + options_.heartbeat_interval;  // hundreds more may wait
     return;
@@ -118,8 +120,8 @@ std::optional<segments::Position> Group::place_of_log(const Context& context) co
   return std::nullopt;
 }
 
-// The next segment that lacks entries which the log has, and would lose to a snapshot of another node.
-std::optional<Mending> Group::mending_before_catch_up(const Context& context) const {
+// The next segment that lacks entries which the log has, and would lose to a snapshot of another node or to a full journal.
+std::optional<Mending> Group::mending_before_log_goes(const Context& context) const {
   if (is_loading()) return std::nullopt;
   const segments::Position written = std::max(compactor_->written(), context.archive.reach(id_));
   const Index last = std::min(written.entry.index, state_.applied());
@@ -140,7 +142,7 @@ std::optional<Mending> Group::mending_before_catch_up(const Context& context) co
   }
 }
 
-// Of what the mender lacks before a catch-up. A node that is behind may be missed in the quorum, so it waits for its own disk only.
+// Of what the mender lacks before the log goes. A node that is behind or full may be missed in the quorum, so it waits for its own disk only.
 // But a file is replaced as a whole: for what it has before the log, the others are asked for one round.
 bool Group::is_mending_in_vain() const {
   const auto question = mender_->question();
@@ -149,8 +151,8 @@ bool Group::is_mending_in_vain() const {
   return question->index >= core_.first_index() || mends_in_vain_ >= round;
 }
 
-// True while the mender or the archive is at work on the files. Each segment has one try.
-bool Group::mends_before_catch_up(Context& context) {
+// True while the mender or the archive is at work on the files. Each segment has one try, which begins with this mark.
+bool Group::mends_before_log_goes(NoteMark mark, Context& context) {
   if (mender_ && !mender_->written()) {
     if (mender_->last() != setbacks_.mended_to) {
       mender_->give_up(context.out.disk);
@@ -159,9 +161,9 @@ bool Group::mends_before_catch_up(Context& context) {
     }
   }
   if (mender_ || context.archive.is_busy(id_)) return true;
-  const auto what = mending_before_catch_up(context);
+  const auto what = mending_before_log_goes(context);
   if (!what) return false;
-  note(NoteMark{"group.catch_up_waits_for_the_mender"}, context);
+  note(mark, context);
   setbacks_.mended_to = what->last;
   begin_mending(*what, context);
   return true;
@@ -192,11 +194,13 @@ void Group::look_for_damage(Context& context) {
   remove_needless_damage(context);
   give_up_damaged_snapshots(context);
   if (std::exchange(front_waits_, false)) choose_front(context.pinned == id_, context);
+  if (mender_) return;
   const TxnId mark = context.cluster == nullptr ? TxnId(UINT64_MAX) : low_water(context.cluster);
   const std::uint64_t draw =
       io::keyed_hash(id_.value, {static_cast<std::uint64_t>(context.now.monotonic.ns)});
-  const auto what =
-      next_mending(context.archive, id_, written, mark, {mend_behind_, draw, place_of_log(context)});
+  const Index log_lacks_to = core_.faults().empty() ? core_.base().index : core_.faults().back().index;
+  const auto what = next_mending(context.archive, id_, written, mark,
+                                 {mend_behind_, draw, place_of_log(context), log_lacks_to});
   if (!what) {
     const bool has_passed_some = std::exchange(mend_behind_, {}) != MendingPlace();
     // Of what precedes the first transaction nobody may have anything left (is_empty_and_gone): for an end of that, one round will do.

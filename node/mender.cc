@@ -28,6 +28,18 @@ const segments::Damage* damage_at(const std::vector<segments::Damage>& damages, 
   return found == damages.end() ? nullptr : &*found;
 }
 
+// Of the entries up to `end`, the last one that history lacks, unless that precedes all files; 0: none.
+Index last_lacking(const std::vector<segments::Summary>& files, const std::vector<segments::Damage>& damages,
+                   Index end) {
+  if (files.empty() || files.back().end.entry.index < end) return end;
+  Index last;
+  for (const segments::Damage& each : damages) {
+    if (each.file.kind == FileKind::segment && each.first.value > 0 && each.first <= end)
+      last = std::max(last, std::min(each.last_or(end), end));
+  }
+  return last;
+}
+
 // next_mending(), of one group.
 struct MendingSearch {
   const segments::Archive& archive;
@@ -36,8 +48,10 @@ struct MendingSearch {
   TxnId low_water;
   std::uint64_t draw;
   std::optional<Position> log;
+  Index log_lacks_to;
   std::vector<segments::Summary> files = archive.files(group, FileKind::segment);
   std::vector<segments::Damage> damages = archive.damages(group);
+  Index lacks_to = last_lacking(files, damages, std::min(log_lacks_to, written.entry.index));
 
   std::optional<Mending> damage(Index behind) const;
   std::optional<Mending> end(Index behind) const;
@@ -86,6 +100,8 @@ std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index beh
   what.is_gap = cause == nullptr || archive.free(cause->file);
   what.may_be_whole = !what.is_gap && cause->problem == segments::Problem::unreadable;
   if (first <= behind && !what.is_gap) return std::nullopt;
+  const bool may_have_more = !what.is_gap && last < lacks_to && archive.is_unopened(cause->file);
+  if (may_have_more) return std::nullopt;
   const bool log_is_ahead = log && behind <= log->entry.index && log->entry.index < last;
   if (first <= behind) what.first = log_is_ahead ? log->entry.index + 1 : behind + 1 + draw % (last - behind);
   if (log && what.first == log->entry.index + 1) what.begin = log;
@@ -103,7 +119,7 @@ std::optional<Mending> MendingSearch::lacking(Index first, Index last, Index beh
 std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group, const Position& written,
                                     TxnId low_water, const MendingRound& round) {
   if (archive.is_busy(group)) return std::nullopt;
-  const MendingSearch search{archive, group, written, low_water, round.draw, round.log};
+  const MendingSearch search{archive, group, written, low_water, round.draw, round.log, round.log_lacks_to};
   if (auto what = search.damage(round.behind.entry)) {
     if (!what->is_gap) what->needed_from = low_water;
     return what;

@@ -5,9 +5,12 @@
 // with damage of their own can make it worse. Nothing of what comes is believed: blocks and payloads must hold their checksums,
 // follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
-// A log does not let go of entries that history lacks before they are mended, unless the journal lacks room (Group::choose_front).
-// A catch-up, which takes the log's place, waits for one try of each such segment; for other nodes only where that begins before the log
-// (Group::mends_before_catch_up).
+// A log does not let go of entries that history lacks before they are mended (Group::choose_front). A journal that lacks room, and a
+// catch-up, which takes the log's place, wait for one try of each such segment; for other nodes only where that begins before the log
+// (Group::mends_before_log_goes).
+//
+// Of a file that could never be opened, only the next name tells where it ends; but a catch-up may have made it across the name of a broken
+// one. So it is replaced only when all behind it is whole in history or in the log. If nobody has some of that, it stays.
 //
 // Nodes cut their history in different places, so others may have dropped the front of the segment that holds the low-water mark. Then
 // its rest is made anew under a name of its own, and the old file goes (is_superseded). Likewise if they lack what precedes the first
@@ -50,6 +53,7 @@ struct MendingRound {
   MendingPlace behind{};
   std::uint64_t draw = 0;
   std::optional<segments::Position> log{};  // where the node's log begins, if that can be read: tried first
+  Index log_lacks_to{};                     // all later entries can be read in the log
 };
 // What to make anew next: the first segment of the group that has damage, or the first gap. `written`: history reaches so far,
 // says whoever wrote it; nothing behind that is mended. `low_water`: it begins there or earlier, unless something is lost.

@@ -204,6 +204,46 @@ TEST(Scenarios, ALogWaitsForTheMender) {
   }
 }
 
+// Seed 3793. A journal that lacked room took the last copy along, which the mender had not even looked at.
+TEST(Scenarios, AFullJournalWaitsForWhatTheLogCanMend) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster(
+        {.seed = seed, .segment_bytes = 1u << 20, .journal_writes = 32, .journal_bytes = 4u << 20});
+    expect_run(cluster, [&](Client& client) {
+      leave_last_copies_in_logs(cluster, client, false);
+      const std::uint64_t began = cluster.log_begins(1);
+      for (std::uint64_t i = 3; i < 300; ++i) ASSERT_NO_FATAL_FAILURE(commit(client, noise(i)));
+      ASSERT_GT(cluster.log_begins(1), began);
+      client.sleep(io::seconds(30));
+      expect_to_read(client, 2, noise(2));
+    });
+  });
+}
+
+// The mender ends a segment when it is large enough. What remained of the ruined one counted as tried, and went with the log.
+TEST(Scenarios, AFullJournalWaitsForAllOfALargeSegment) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192, .journal_writes = 32, .journal_bytes = 8u << 20});
+    expect_run(cluster, [&](Client& client) {
+      commit_and_save_each(cluster, client, 0, 2);
+      const std::uint32_t node = cluster.follower(1);
+      cluster.fill_disk(node);  // all of these go into one segment
+      for (std::uint64_t i = 2; i < 12; ++i) commit(client, noise(i, 9000));
+      client.sleep(io::seconds(1));
+      cluster.fill_disk(node, false);
+      client.sleep(io::seconds(3));
+      const std::uint64_t began = cluster.log_begins(node);
+      for (const std::uint32_t each : {1, 2, 3}) cluster.crash(each);
+      for (const std::uint32_t each : {1, 2, 3}) ASSERT_GT(cluster.rot_segments(each, true), 0u);
+      for (const std::uint32_t each : {1, 2, 3}) cluster.restart(each);
+      for (std::uint64_t i = 12; i < 400; ++i) ASSERT_NO_FATAL_FAILURE(commit(client, noise(i)));
+      ASSERT_GT(cluster.log_begins(node), began);
+      client.sleep(io::seconds(60));
+      expect_to_read(client, 6, noise(6, 9000));
+    });
+  });
+}
+
 // A follower is cut off when the segment of transaction 2 rots on the others, whose logs have let go of that. Who it is.
 std::uint32_t leave_last_copy_behind(Cluster& cluster, Client& client) {
   commit_and_save_each(cluster, client, 0, 3);

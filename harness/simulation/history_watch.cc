@@ -121,9 +121,9 @@ std::optional<model::Violation> HistoryWatch::on_group(const node::Group& group,
   if (here.lets_go == group.lets_go()) return std::nullopt;
   here.lets_go = group.lets_go();
   if (!here.lets_go) return std::nullopt;
-  const bool cannot_wait = std::ranges::any_of(effects.notes, [](const node::Note& note) {
-    return is_mark(note, "group.log_cannot_wait_for_the_mender");
-  });
+  const bool cannot_wait = has_waited_ && std::ranges::any_of(effects.notes, [](const node::Note& note) {
+                             return is_mark(note, "group.log_cannot_wait_for_the_mender");
+                           });
   return cannot_wait ? std::nullopt : decides(group, *here.lets_go, archive, cluster.low_water(group.id()));
 }
 
@@ -152,7 +152,8 @@ std::optional<model::Violation> HistoryWatch::on_note(const node::Note& note, co
     return lets_go(restored->group, restored->last.index, disk, cluster.low_water(restored->group));
   } else if (const auto* compacted = std::get_if<node::NoteCompacted>(&note)) {
     return lets_go(compacted->group, compacted->base.index, disk, cluster.low_water(compacted->group));
-  } else if (is_mark(note, "group.catch_up_waits_for_the_mender")) {
+  } else if (is_mark(note, "group.catch_up_waits_for_the_mender") ||
+             is_mark(note, "group.journal_waits_for_the_mender")) {
     has_waited_ = true;
   }
   return std::nullopt;

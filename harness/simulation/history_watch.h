@@ -6,7 +6,7 @@
 // - those that a life has applied and holds durably, and has not found damaged, are in a segment when its log lets go of them. That
 //   one may be damaged, or have gone as such;
 // - those that any life has applied are in segments without known damage when its log decides to let go of them: it waits for the mender.
-//   Unless it says that it cannot; or a catch-up takes its place, and this life has let one wait for the mender.
+//   Unless the journal is full or a catch-up takes its place, and this life has let one of those wait for the mender.
 //
 // It reads the disk by FORMAT.md, and does not believe the node that a file is damaged: one that cannot be opened just now is whole.
 //
@@ -67,7 +67,7 @@ class HistoryWatch {
   std::vector<Partition> partitions_;
   std::set<std::string> heirs_;      // successors for whose sake a segment was removed
   std::set<std::string> abandoned_;  // by their writers, in this life: nobody has counted on them
-  bool has_waited_ = false;          // a catch-up for the mender, in this life
+  bool has_waited_ = false;          // a catch-up or a full journal for the mender, in this life
 };
 
 }  // namespace reel::harness
