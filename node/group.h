@@ -495,8 +495,8 @@ class Group {
   bool makes_room(const Context& context) const;
   void choose_front(bool newest, Context& context);
   void mind_full_journal(Context& context);
-  std::size_t states_kept(const std::vector<segments::Summary>& snapshots, const Context& context) const;
-  bool is_settled(const segments::Summary& snapshot, const Context& context) const;
+  std::size_t states_kept(const std::vector<segments::Summary>& snapshots) const;
+  bool is_settled(const segments::Summary& snapshot) const;
   Index last_before(TxnId mark, const Context& context) const;
   std::optional<Index> next_trim(const Context& context) const;
   std::uint64_t save_front(const segments::Summary& snapshot, Context& context);
@@ -691,6 +691,8 @@ class Group {
   bool compacts_later_ = false;       // there is enough to save, and something else comes first
   // In a row, at which the log has ended with trims_to_.
   std::uint64_t looks_at_the_end_ = 0;
+  // Of the last look, or the last state that was saved. In between no state grows older: no alarm would say so.
+  io::WallTime aged_at_{};
 
   std::deque<WaitingFeed> feeds_;
   std::size_t feeds_due_ = 0;               // the first so many were not looked at since something happened

@@ -265,6 +265,7 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
       }
     }
     const bool saved = summary.kind == segments::FileKind::snapshot;
+    if (saved) aged_at_ = context.now.wall;
     if (saved && (catch_up_ ? catch_up_->replaces() : compactor_->replaces())) {
       context.archive.replace(seal, context.out.disk);
     } else {
@@ -282,7 +283,7 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
 void Group::choose_front(bool newest, Context& context) {
   if (front_) return;
   const auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
-  const std::size_t kept = newest ? 1 : states_kept(snapshots, context);
+  const std::size_t kept = newest ? 1 : states_kept(snapshots);
   if (snapshots.size() < kept) return;
   const segments::Summary& front = snapshots[snapshots.size() - kept];
   const Index last = front.end.entry.index;

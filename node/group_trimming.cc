@@ -64,6 +64,7 @@ void Group::tell_low_water(NodeId peer, Context& context) {
 
 void Group::trim(TxnId mark, Context& context) {
   const Index before = std::exchange(trims_to_, Index());
+  aged_at_ = context.now.wall;
   if (!replayed_ || is_loading() || catch_up_ || mark == TxnId() || mark > state_.next_id()) return;
   trims_to_ = last_before(mark, context);
   if (trims_to_ == Index()) return;
@@ -93,8 +94,8 @@ Index Group::last_before(TxnId mark, const Context& context) const {
 }
 
 // What is in it is so old that no follower lacks it but one that was away. Or the log's time is ahead, perhaps by years, and tells nothing.
-bool Group::is_settled(const segments::Summary& snapshot, const Context& context) const {
-  const std::int64_t age_ns = context.now.wall.ns - static_cast<std::int64_t>(snapshot.end.time);
+bool Group::is_settled(const segments::Summary& snapshot) const {
+  const std::int64_t age_ns = aged_at_.ns - static_cast<std::int64_t>(snapshot.end.time);
   return std::abs(age_ns) > (options_.election_timeout * 4).ns;
 }
 
@@ -108,7 +109,7 @@ std::optional<Index> Group::next_trim(const Context& context) const {
   std::erase_if(snapshots,
                 [this](const segments::Summary& one) { return one.end.entry.index > compactor_->taken(); });
   const std::size_t behind = count_from(trims_to_, snapshots);
-  if (behind > 1 || (behind == 1 && !is_settled(snapshots.back(), context))) return std::nullopt;
+  if (behind > 1 || (behind == 1 && !is_settled(snapshots.back()))) return std::nullopt;
   const Index next = behind == 0 ? trims_to_ : snapshots.back().end.entry.index + 1;
   const Index last = std::max({next, compactor_->written().entry.index, compactor_->taken()});
   if (last > std::min(state_.applied(), core_.durable_index())) return std::nullopt;
@@ -116,15 +117,14 @@ std::optional<Index> Group::next_trim(const Context& context) const {
 }
 
 // How many of the newest states stay.
-std::size_t Group::states_kept(const std::vector<segments::Summary>& snapshots,
-                               const Context& context) const {
+std::size_t Group::states_kept(const std::vector<segments::Summary>& snapshots) const {
   const std::size_t kept = options_.compactor.snapshots_kept;
   if (trims_to_ == Index()) return kept;
   const std::size_t behind = count_from(trims_to_, snapshots);
   if (behind > 1) return std::min(kept, behind);
   // Nothing follows that could be saved, too.
-  const bool is_last = behind == 1 && snapshots.back().end.entry.index == state_.applied() &&
-                       is_settled(snapshots.back(), context);
+  const bool is_last =
+      behind == 1 && snapshots.back().end.entry.index == state_.applied() && is_settled(snapshots.back());
   const bool awaits_an_entry = state_.applied() == trims_to_ && looks_at_the_end_ < kLooksForAnEntry;
   return is_last && !awaits_an_entry ? 1 : kept;
 }
