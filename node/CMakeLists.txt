@@ -10,7 +10,8 @@ add_subdirectory(client)
 add_library(reel_state STATIC partition_state.cc state_snapshot.cc)
 target_link_libraries(reel_state PUBLIC reel_log reel_cluster)
 add_library(reel_node STATIC admission.cc archive_pace.cc catch_up.cc compactor.cc copy_filter.cc describe.cc disk_patience.cc driver.cc findings.cc gathering.cc group.cc
-                      group_appends.cc group_bodies.cc group_history.cc group_lives.cc group_loss.cc group_mending.cc
+                      group_appends.cc group_bodies.cc group_catch_up.cc group_compaction.cc group_history.cc group_lives.cc
+                      group_loading.cc group_loss.cc group_mending.cc
                       group_readers.cc group_restoring.cc group_trimming.cc leader_balance.cc mender.cc node.cc retention.cc
                       scrubber.cc signs.cc state_reader.cc commit_pause.cc peer_lives.cc device_check.cc quorum_clock.cc
                       node_retention.cc)

@@ -10,7 +10,7 @@
 // - whole() only when all of it is durable.
 //
 // The log here may have the last copy of what others cannot bring. So once somebody has failed to, history is taken from it as far
-// as that goes, and the snapshot alone does not do while more of it waits behind a damaged entry (group_history.cc). A restart forgets
+// as that goes, and the snapshot alone does not do while more of it waits behind a damaged entry (group_catch_up.cc). A restart forgets
 // what is committed; any later committed entry of the same term says it again (Raft §5.3), and a snapshot names the last ones of
 // kTermEndsMax terms. The log still goes with last copies
 // - of a term that the snapshot does not name, if others can read no such entry close behind them, nor the one that follows it;

@@ -31,6 +31,8 @@ namespace reel::node {
 
 // Of payloads in one segment.
 inline constexpr std::uint64_t kCompactionBytesMax = std::uint64_t{1} << 30;
+// Of payloads that one slice of background work puts into a segment: about one block to compress.
+inline constexpr std::uint64_t kSliceBytes = 32u << 10;
 
 struct CompactorOptions {
   REEL_KNOBS(CompactorOptions, "compactor");

@@ -334,8 +334,6 @@ class Group {
   struct Setbacks {
     std::uint32_t failures = 0;
     bool skipped = false;  // somebody lacked history that the log here may have
-    Index
-        mended_to;  // the log was given to the mender up to here, whatever came of it; also for a full journal
     bool any() const { return failures > 0 || skipped; }
   };
   // Where the log is to begin, when the manifest says so.
@@ -432,6 +430,7 @@ class Group {
   void admit(const QueuedCall& queued, Proposal& proposal, Context& context);
   void judge(Section all, Proposal& proposal, Waiter& waiter, Index& wait_for, Context& context);
   void add(const Section& section, Proposal& proposal);
+  std::uint64_t next_time(const Context& context) const;
   void build_entry(const Proposal& proposal, Context& context);
   void answer_waiters(Context& context);
   std::optional<ClientReply> answer_of(const Waiter& waiter) const;
@@ -473,7 +472,7 @@ class Group {
   void keep(Index index, Bytes payload);
   bool fill(PeerMessage& message, Context& context);
 
-  // -- history
+  // -- the state, from this disk
   // The state is older than the log: it is read from a snapshot, or comes from another node first.
   bool is_loading() const { return reader_.has_value() || !compactor_; }
   StateKind state_kind() const;
@@ -481,6 +480,8 @@ class Group {
   void take_state(PartitionState live, PartitionState trailing, const segments::Summary& snapshot,
                   Context& context);
   void begin_states(Context& context);
+
+  // -- out of the journal
   void compact(Context& context);
   bool is_saved(Index last, const Context& context) const;
   std::pair<Index, std::uint64_t> next_compaction(Index end) const;
@@ -502,6 +503,8 @@ class Group {
   std::uint64_t save_front(const segments::Summary& snapshot, Context& context);
   void advance_front(Context& context);
   void forget_to(Index last, Context& context);
+
+  // -- from other nodes
   bool log_was_faster(Index last) const;
   void catch_up(Context& context);
   bool can_begin_segment(const Context& context) const;
@@ -525,9 +528,10 @@ class Group {
   void install(Context& context);
   void restore_log(const segments::Summary& snapshot, Context& context);
   void end_catch_up(const Context& context);
-  void on_ask(NodeId from, const PeerBody& body, Context& context);
-  bool answer_ask(Ask& ask, Context& context);
-  void retry_asks(Context& context);
+  bool repair_from_history(Index last, Context& context);
+  bool is_before_low_water(Index entry, const Context& context) const;
+
+  // -- damaged files
   void mend(Context& context);
   [[nodiscard]] std::optional<Index> next_from_log() const;
   bool can_mend_from_log(Index entry) const;
@@ -544,9 +548,11 @@ class Group {
   const char* why_needless(const segments::Damage& damage, const Context& context) const;
   void remove_needless_damage(Context& context);
   void give_up_damaged_snapshots(Context& context);
-  bool repair_from_history(Index last, Context& context);
-  bool is_before_low_water(Index entry, const Context& context) const;
-  std::uint64_t next_time(const Context& context) const;
+
+  // -- history, for others
+  void on_ask(NodeId from, const PeerBody& body, Context& context);
+  bool answer_ask(Ask& ask, Context& context);
+  void retry_asks(Context& context);
   bool answer_archive(const Ask& ask, Context& context);
   bool add_snapshot(ArchiveReply& reply, Context& context);
   bool add_history(ArchiveReply& reply, Context& context);
@@ -683,6 +689,7 @@ class Group {
   std::uint32_t mends_in_vain_ = 0;   // questions in a row
   NodeId mend_helper_;                // who answered the last question; nobody: it is another one's turn
   MendingPlace mend_behind_;          // nobody has what is lacking up to here
+  Index mended_to_;                   // before the log goes, it had its try up to here, whatever came of it
   bool saves_anew_ = false;           // no snapshot is whole, or another node needs a later one
   bool saves_now_ = false;            // it was told to (save_now)
   bool packs_early_ = false;          // another node lacks history that is only in the log here

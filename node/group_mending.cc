@@ -10,8 +10,6 @@
 namespace reel::node {
 namespace {
 
-// Payload of one slice.
-constexpr std::uint64_t kMendingSliceBytes = 32u << 10;
 // Questions without an answer that helps, after which other damage has its turn: everybody was asked by then.
 constexpr std::uint32_t kAsksInVain = 16;
 // And in so many times of an election, somebody who can help may have come back.
@@ -36,7 +34,7 @@ void Group::mend(Context& context) {
     note(NoteMark{"group.segment_mended"}, context);
     context.archive.replace(*made, context.out.disk);
     // Where it has ended early, the rest is a gap, which has a try of its own.
-    if (mender_->last() == setbacks_.mended_to) setbacks_.mended_to = made->summary.end.entry.index;
+    if (mender_->last() == mended_to_) mended_to_ = made->summary.end.entry.index;
     mender_.reset();
     mend_at_ = now + options_.heartbeat_interval;  // hundreds more may wait
     return;
@@ -89,7 +87,7 @@ std::optional<Index> Group::next_from_log() const {
 // A slice of it, as far as it is at hand.
 bool Group::mend_from_log(Context& context) {
   std::uint64_t bytes = 0;
-  while (bytes < kMendingSliceBytes) {
+  while (bytes < kSliceBytes) {
     const std::optional<Index> next = next_from_log();
     if (!next) break;
     const std::optional<Entry> entry = entry_at_hand(*next, context);
@@ -125,7 +123,7 @@ std::optional<Mending> Group::mending_before_log_goes(const Context& context) co
   if (is_loading()) return std::nullopt;
   const segments::Position written = std::max(compactor_->written(), context.archive.reach(id_));
   const Index last = std::min(written.entry.index, state_.applied());
-  const Index done = std::max(core_.base().index, setbacks_.mended_to);
+  const Index done = std::max(core_.base().index, mended_to_);
   if (last <= done || !has_last_copies(last, context)) return std::nullopt;
   const std::vector<segments::Damage> damages = context.archive.damages(id_);
   for (Index behind = before_damaged_file(damages, done, last);;) {
@@ -154,7 +152,7 @@ bool Group::is_mending_in_vain() const {
 // True while the mender or the archive is at work on the files. Each segment has one try, which begins with this mark.
 bool Group::mends_before_log_goes(NoteMark mark, Context& context) {
   if (mender_ && !mender_->written()) {
-    if (mender_->last() != setbacks_.mended_to) {
+    if (mender_->last() != mended_to_) {
       mender_->give_up(context.out.disk);
     } else if (is_mending_in_vain()) {
       mender_->end_here(context.out.disk);
@@ -164,7 +162,7 @@ bool Group::mends_before_log_goes(NoteMark mark, Context& context) {
   const auto what = mending_before_log_goes(context);
   if (!what) return false;
   note(mark, context);
-  setbacks_.mended_to = what->last;
+  mended_to_ = what->last;
   begin_mending(*what, context);
   return true;
 }

@@ -57,7 +57,7 @@ struct MendingRound {
 };
 // What to make anew next: the first segment of the group that has damage, or the first gap. `written`: history reaches so far,
 // says whoever wrote it; nothing behind that is mended. `low_water`: it begins there or earlier, unless something is lost.
-// nullopt: nothing that others could help with.
+// nullopt: nothing that others could help with. A file that was never opened is passed over while something behind it is lacking (above).
 [[nodiscard]] std::optional<Mending> next_mending(const segments::Archive& archive, GroupId group,
                                                   const segments::Position& written, TxnId low_water,
                                                   const MendingRound& round = {});
