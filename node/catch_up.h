@@ -15,8 +15,8 @@
 // kTermEndsMax terms. The log still goes with last copies
 // - of a term that the snapshot does not name, if others can read no such entry close behind them, nor the one that follows it;
 // - behind a damaged entry, if the history of whoever answers begins later: a node that is behind cannot know that it is not dropped;
-// - of a damaged segment whose one try from the log fails (mender.h), or gets none: it begins before the log, or follows a file that is to go;
-// - if a restart finds a snapshot that was brought, and fits that log, and the journal is full, and that one try fails.
+// - of a damaged segment whose tries from the log fail (mending_tries.h), or that gets none, since it could never be opened (mender.h);
+// - if a restart finds a snapshot that was brought, and fits that log, and the journal is full, and those tries fail.
 //
 // Memory: an answer, and what WriterOptions allows to wait for the disk.
 #pragma once

@@ -55,6 +55,7 @@
 #include "node/log/log_state.h"
 #include "node/log/selection.h"
 #include "node/mender.h"
+#include "node/mending_tries.h"
 #include "node/partial_partition.h"
 #include "node/peer_lives.h"
 #include "node/raft/raft.h"
@@ -533,6 +534,7 @@ class Group {
 
   // -- damaged files
   void mend(Context& context);
+  void end_failed_mending(Context& context);
   [[nodiscard]] std::optional<Index> next_from_log() const;
   bool can_mend_from_log(Index entry) const;
   bool mend_from_log(Context& context);
@@ -540,7 +542,7 @@ class Group {
   std::optional<segments::Position> place_of_log(const Context& context) const;
   std::optional<Mending> mending_before_log_goes(const Context& context) const;
   bool is_mending_in_vain() const;
-  bool mends_before_log_goes(NoteMark mark, Context& context);
+  bool mends_before_log_goes(const char* mark, Context& context);
   void begin_mending(const Mending& what, Context& context);
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;
@@ -689,7 +691,7 @@ class Group {
   std::uint32_t mends_in_vain_ = 0;   // questions in a row
   NodeId mend_helper_;                // who answered the last question; nobody: it is another one's turn
   MendingPlace mend_behind_;          // nobody has what is lacking up to here
-  Index mended_to_;                   // before the log goes, it had its try up to here, whatever came of it
+  MendingTries tries_;                // before the log goes
   bool saves_anew_ = false;           // no snapshot is whole, or another node needs a later one
   bool saves_now_ = false;            // it was told to (save_now)
   bool packs_early_ = false;          // another node lacks history that is only in the log here

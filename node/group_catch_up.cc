@@ -73,7 +73,7 @@ bool Group::is_before_low_water(Index entry, const Context& context) const {
 // Nothing happens while others are at work on the files.
 void Group::begin_catch_up(Index wanted, NodeId from, Context& context) {
   if (context.now.monotonic < catch_up_again_at_) return;
-  if (catch_up_ || mends_before_log_goes(NoteMark{"group.catch_up_waits_for_the_mender"}, context)) return;
+  if (catch_up_ || mends_before_log_goes("group.catch_up_waits_for_the_mender", context)) return;
   note(NoteMark{"group.needs_a_snapshot"}, context);
   std::optional<segments::Summary> here;
   segments::Position history = context.archive.reach(id_);
@@ -365,7 +365,7 @@ void Group::install(Context& context) {
   if (context.manifest.saved() < *installing_) return;
   end_catch_up(context);
   setbacks_ = {};
-  mended_to_ = Index();
+  tries_ = {};
   front_.reset();
   if (applied) {
     note(NoteMark{"group.snapshot_for_the_trailing_state"}, context);

@@ -147,6 +147,7 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
         context.archive.remove(old.name(), context.out.disk);
       }
     }
+    if (catch_up_) tries_.disk_took_a_file();
     const bool saved = summary.kind == segments::FileKind::snapshot;
     if (saved) aged_at_ = context.now.wall;
     if (saved && (catch_up_ ? catch_up_->replaces() : compactor_->replaces())) {
@@ -176,8 +177,8 @@ void Group::choose_front(bool newest, Context& context) {
     return note(NoteMark{"group.log_waits_for_its_state"}, context);
   const bool has_last = has_last_copies(last, context);
   const bool is_urgent = newest && context.lacks_room;
-  front_waits_ = has_last && (!is_urgent ||
-                              mends_before_log_goes(NoteMark{"group.journal_waits_for_the_mender"}, context));
+  front_waits_ =
+      has_last && (!is_urgent || mends_before_log_goes("group.journal_waits_for_the_mender", context));
   if (front_waits_) return note(NoteMark{"group.log_waits_for_the_mender"}, context);
   if (has_last) note(NoteMark{"group.log_cannot_wait_for_the_mender"}, context);
   front_ = Front{front.end.entry, save_front(front, context)};
@@ -210,6 +211,7 @@ void Group::advance_front(Context& context) {
 }
 
 void Group::forget_to(Index last, Context& context) {
+  tries_.log_went();
   run(raft::Compact{last}, context);
   context.journal.forget(id_, last + 1);
   state_.forget_before(last + 1);

@@ -31,10 +31,9 @@ void Group::mend(Context& context) {
   REEL_ASSERT(mender_);
   const io::Instant now = context.now.monotonic;
   if (const segments::Seal* made = mender_->written()) {
-    note(NoteMark{"group.segment_mended"}, context);
+    note(NoteMark{"group.segment_mended", id_}, context);
     context.archive.replace(*made, context.out.disk);
-    // Where it has ended early, the rest is a gap, which has a try of its own.
-    if (mender_->last() == mended_to_) mended_to_ = made->summary.end.entry.index;
+    if (mender_->last() == tries_.tried_to()) tries_.succeeded(made->summary.end.entry.index);
     mender_.reset();
     mend_at_ = now + options_.heartbeat_interval;  // hundreds more may wait
     return;
@@ -45,14 +44,7 @@ void Group::mend(Context& context) {
     mender_.emplace(context.stamp, id_, options_.compactor, Mending(*mender_->rest()));
     mend_at_ = mend_ask_at_ = now;
   }
-  if (mender_->failed()) {
-    note(NoteMark{"group.mending_failed"}, context);
-    mend_behind_.in_front = mender_->place(mend_behind_).in_front;  // else the round never ends
-    mender_.reset();
-    mend_helper_ = NodeId();
-    mend_at_ = now + options_.election_timeout * 2;  // whoever wanted it gone comes first
-    return;
-  }
+  if (mender_->failed()) return end_failed_mending(context);
   if (mend_at_ <= now) {
     const bool any = mender_->step(context.archive, context.out.disk) || mend_from_log(context);
     mend_at_ = any ? now + options_.compaction_pause : io::kNever;
@@ -72,6 +64,18 @@ void Group::mend(Context& context) {
   const NodeId to = mend_helper_ != NodeId() ? std::exchange(mend_helper_, NodeId()) : whom_to_ask();
   if (to == NodeId()) return;
   send({to, {}, {}, {id_, core_.term(), core_.options().incarnation, *question}}, context);
+}
+
+void Group::end_failed_mending(Context& context) {
+  note(NoteMark{"group.mending_failed"}, context);
+  mend_at_ = context.now.monotonic + options_.election_timeout * 2;  // whoever wanted it gone comes first
+  if (mender_->was_refused() && mender_->last() == tries_.tried_to()) {
+    note(NoteMark{"group.disk_refuses_a_try", id_}, context);
+    tries_.refused(mender_->first(), mend_at_);
+  }
+  mend_behind_.in_front = mender_->place(mend_behind_).in_front;  // else the round never ends
+  mender_.reset();
+  mend_helper_ = NodeId();
 }
 
 bool Group::can_mend_from_log(Index entry) const {
@@ -123,7 +127,7 @@ std::optional<Mending> Group::mending_before_log_goes(const Context& context) co
   if (is_loading()) return std::nullopt;
   const segments::Position written = std::max(compactor_->written(), context.archive.reach(id_));
   const Index last = std::min(written.entry.index, state_.applied());
-  const Index done = std::max(core_.base().index, mended_to_);
+  const Index done = std::max(core_.base().index, tries_.tried_to());
   if (last <= done || !has_last_copies(last, context)) return std::nullopt;
   const std::vector<segments::Damage> damages = context.archive.damages(id_);
   for (Index behind = before_damaged_file(damages, done, last);;) {
@@ -149,10 +153,10 @@ bool Group::is_mending_in_vain() const {
   return question->index >= core_.first_index() || mends_in_vain_ >= round;
 }
 
-// True while the mender or the archive is at work on the files. Each segment has one try, which begins with this mark.
-bool Group::mends_before_log_goes(NoteMark mark, Context& context) {
+// True while the mender or the archive is at work on the files. Each try (mending_tries.h) begins with this mark.
+bool Group::mends_before_log_goes(const char* mark, Context& context) {
   if (mender_ && !mender_->written()) {
-    if (mender_->last() != mended_to_) {
+    if (mender_->last() != tries_.tried_to()) {
       mender_->give_up(context.out.disk);
     } else if (is_mending_in_vain()) {
       mender_->end_here(context.out.disk);
@@ -161,8 +165,9 @@ bool Group::mends_before_log_goes(NoteMark mark, Context& context) {
   if (mender_ || context.archive.is_busy(id_)) return true;
   const auto what = mending_before_log_goes(context);
   if (!what) return false;
-  note(mark, context);
-  mended_to_ = what->last;
+  if (tries_.pauses(context.now.monotonic)) return true;
+  note(NoteMark{mark, id_}, context);
+  tries_.begin(what->last);
   begin_mending(*what, context);
   return true;
 }

@@ -288,6 +288,7 @@ void Mender::end_here(DiskQueue& out) {
 void Mender::give_up(DiskQueue& out) {
   REEL_ASSERT(!written());
   rest_.reset();
+  gave_up_ = true;
   if (!file_) {
     failed_ = true;
   } else if (!failed_ && !file_->failure()) {

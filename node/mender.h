@@ -6,7 +6,7 @@
 // follow each other, and lead to where the next segment begins. A file with entries that nobody has keeps its other damage, too.
 //
 // A log does not let go of entries that history lacks before they are mended (Group::choose_front). A journal that lacks room, and a
-// catch-up, which takes the log's place, wait for one try of each such segment; for other nodes only where that begins before the log
+// catch-up, which takes the log's place, wait for a try of each such segment (mending_tries.h); for other nodes only where that begins before the log
 // (Group::mends_before_log_goes).
 //
 // Of a file that could never be opened, only the next name tells where it ends; but a catch-up may have made it across the name of a broken
@@ -88,11 +88,14 @@ class Mender {
   void give_up(DiskQueue& out);
 
   // Of what it is to make.
+  Index first() const { return what_.first; }
   Index last() const { return what_.last; }
   // Whole and durable: for Archive::replace(). What is larger than a segment should be ends earlier, and the rest is a gap then;
   // but in place of a file that may be whole it is begun again, with more room.
   const segments::Seal* written() const { return file_ && file_->done() ? &file_->written() : nullptr; }
   bool failed() const { return failed_; }
+  // It has failed by the disk, and not for what it lacked or because it was sent away.
+  bool was_refused() const { return failed_ && !gave_up_; }
   // If it has failed: for Archive::add_stray().
   std::optional<segments::FileName> left_behind() const {
     return file_ ? file_->left_behind() : std::nullopt;
@@ -118,6 +121,7 @@ class Mender {
   segments::Decompressor decompressor_;
   std::optional<segments::SegmentWriter> file_;
   bool sealing_ = false;
+  bool gave_up_ = false;
   bool failed_ = false;
 };
 

@@ -66,6 +66,7 @@ struct NoteRestored {
 // The code reached a place that a test or a campaign must see ("raft.truncate", "journal.cut_torn"). Names are static.
 struct NoteMark {
   const char* name = nullptr;
+  GroupId group{};  // only where an oracle has to know
 };
 
 using Note = std::variant<NoteBooted, NoteHardState, NoteRole, NoteTruncated, NoteAppended, NoteDurable,

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "harness/scenarios/script.h"
+#include "node/mending_tries.h"
 
 namespace reel::testing {
 namespace {
@@ -255,14 +256,16 @@ std::uint32_t leave_last_copy_behind(Cluster& cluster, Client& client) {
   return behind;
 }
 
-// The node knows of damage in its newest segment, and has had no room to mend it when it reaches the others again.
+// The node knows of damage in its newest segment, and has had no room to mend it when it reaches the others again; nor
+// for so many tries after that.
 void return_with_damage(Cluster& cluster, Client& client, std::uint32_t node,
-                        const std::function<std::size_t()>& rot) {
+                        const std::function<std::size_t()>& rot, std::uint64_t refusals = 0) {
   cluster.fill_disk(node);
   ASSERT_GT(rot(), 0u);
   wait_for(client, [&] { return cluster.damaged(node) > 0; });
   client.sleep(io::seconds(1));
   cluster.heal();
+  wait_for(client, [&] { return cluster.seen("group.disk_refuses_a_try") >= refusals; });
   cluster.fill_disk(node, false);
 }
 
@@ -323,6 +326,23 @@ TEST(Scenarios, ACatchUpWaitsForASegmentThatBeginsBeforeTheLog) {
           ASSERT_GT(rot_packed(cluster, others_than(behind)[seed % 2], 1), 0u);
         }
         return_with_damage(cluster, client, behind, [&] { return rot_packed(cluster, behind, 3); });
+        expect_agreement(cluster, client, 3);
+        client.sleep(io::seconds(30));
+        expect_to_read(client, 3, noise(3, kSectorsOfBytes));
+      });
+    });
+  }
+}
+
+// The disk was still full when the node came back. That counted as the segment's try, and with the first room the log went.
+TEST(Scenarios, ACatchUpWaitsAgainWhenTheDiskHasRecovered) {
+  for (const std::uint32_t refusals : {1u, node::MendingTries::kRefusalsMax}) {
+    for_seeds([refusals](std::uint64_t seed) {
+      Cluster cluster({.seed = seed, .segment_bytes = 1u << 17});
+      expect_run(cluster, [&](Client& client) {
+        const std::uint32_t behind = leave_behind_with_a_state_within_a_segment(cluster, client);
+        for (const std::uint32_t other : others_than(behind)) ASSERT_GT(rot_packed(cluster, other, 3), 0u);
+        return_with_damage(cluster, client, behind, [&] { return rot_packed(cluster, behind, 3); }, refusals);
         expect_agreement(cluster, client, 3);
         client.sleep(io::seconds(30));
         expect_to_read(client, 3, noise(3, kSectorsOfBytes));

@@ -12,6 +12,8 @@
 namespace reel::harness {
 namespace {
 
+constexpr std::uint32_t kRefusalsRepeated = 2;
+
 // Of a segment, or of its successor.
 std::optional<GroupId> group_of_segment(const std::string& file) {
   auto name = segments::name_from(file);
@@ -89,6 +91,22 @@ bool can_be_made_again(const segments::BlockHead& block, const raft::Core& core)
 
 }  // namespace
 
+void HistoryWatch::Waits::on_mark(std::string_view name) {
+  if (name == "group.disk_refuses_a_try") {
+    was_refused = true;
+    owes_a_try = ++refusals <= kRefusalsRepeated;
+  } else if (name == "group.catch_up_waits_for_the_mender" || name == "group.journal_waits_for_the_mender") {
+    any = true;
+    was_refused = owes_a_try = false;
+  } else if (name == "group.segment_mended") {
+    was_refused = owes_a_try = false;
+  }
+}
+
+void HistoryWatch::Waits::on_state_brought() {
+  if (was_refused && !std::exchange(disk_recovered, true)) owes_a_try = true;
+}
+
 std::optional<model::Violation> HistoryWatch::on_step(const node::Node& node, const node::Effects& effects,
                                                       const sim::Disk& disk,
                                                       const cluster::ClusterState& cluster) {
@@ -114,16 +132,20 @@ std::optional<model::Violation> HistoryWatch::on_group(const node::Group& group,
     const auto at = std::ranges::lower_bound(here.entries, fault.index, {}, &Applied::entry);
     if (at != here.entries.end() && at->entry == fault.index) here.entries.erase(at);
   }
-  if (!std::exchange(here.installs, group.installs()) && here.installs && !has_waited_) {
+  if (const auto& catch_up = group.catching_up();
+      catch_up && catch_up->has_snapshot() && !catch_up->found_snapshot())
+    here.waits.on_state_brought();
+  if (!std::exchange(here.installs, group.installs()) && here.installs && !here.waits.suffice()) {
     const Index packed = std::min(group.state().applied(), archive.reach(group.id()).entry.index);
     if (auto found = decides(group, packed, archive, cluster.low_water(group.id()))) return found;
   }
   if (here.lets_go == group.lets_go()) return std::nullopt;
   here.lets_go = group.lets_go();
   if (!here.lets_go) return std::nullopt;
-  const bool cannot_wait = has_waited_ && std::ranges::any_of(effects.notes, [](const node::Note& note) {
-                             return is_mark(note, "group.log_cannot_wait_for_the_mender");
-                           });
+  const bool cannot_wait =
+      here.waits.suffice() && std::ranges::any_of(effects.notes, [](const node::Note& note) {
+        return is_mark(note, "group.log_cannot_wait_for_the_mender");
+      });
   return cannot_wait ? std::nullopt : decides(group, *here.lets_go, archive, cluster.low_water(group.id()));
 }
 
@@ -146,15 +168,14 @@ std::optional<model::Violation> HistoryWatch::on_note(const node::Note& note, co
     Partition& here = partition(booted->group);
     here = {.damaged_to = here.damaged_to, .known = std::move(here.known)};
     abandoned_.clear();
-    has_waited_ = false;
   } else if (const auto* restored = std::get_if<node::NoteRestored>(&note)) {
     partition(restored->group).next = restored->next;
     return lets_go(restored->group, restored->last.index, disk, cluster.low_water(restored->group));
   } else if (const auto* compacted = std::get_if<node::NoteCompacted>(&note)) {
     return lets_go(compacted->group, compacted->base.index, disk, cluster.low_water(compacted->group));
-  } else if (is_mark(note, "group.catch_up_waits_for_the_mender") ||
-             is_mark(note, "group.journal_waits_for_the_mender")) {
-    has_waited_ = true;
+  } else if (const auto* mark = std::get_if<node::NoteMark>(&note);
+             mark != nullptr && mark->group != GroupId()) {
+    partition(mark->group).waits.on_mark(mark->name);
   }
   return std::nullopt;
 }
@@ -162,6 +183,7 @@ std::optional<model::Violation> HistoryWatch::on_note(const node::Note& note, co
 std::optional<model::Violation> HistoryWatch::lets_go(GroupId group, Index last, const sim::Disk& disk,
                                                       TxnId mark) {
   Partition& here = partition(group);
+  here.waits.was_refused = false;
   while (!here.known.empty() && here.known.front().entry <= last) here.known.pop_front();
   std::vector<Index> going;
   for (; !here.entries.empty() && here.entries.front().entry <= last; here.entries.pop_front()) {

@@ -6,7 +6,8 @@
 // - those that a life has applied and holds durably, and has not found damaged, are in a segment when its log lets go of them. That
 //   one may be damaged, or have gone as such;
 // - those that any life has applied are in segments without known damage when its log decides to let go of them: it waits for the mender.
-//   Unless the journal is full or a catch-up takes its place, and this life has let one of those wait for the mender.
+//   Unless the journal is full or a catch-up takes its place, and this life has let that partition wait for the mender. A try that the disk
+//   has refused is no such wait: not the first two of a life, and not the first time that the disk takes a catch-up's state afterwards.
 //
 // It reads the disk by FORMAT.md, and does not believe the node that a file is damaged: one that cannot be opened just now is whole.
 //
@@ -18,6 +19,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "model/violation.h"
@@ -39,6 +41,18 @@ class HistoryWatch {
     Index entry;
     TxnId next;  // behind it
   };
+  // Of a catch-up or a full journal, for the mender.
+  struct Waits {
+    bool any = false;
+    bool was_refused = false;  // the last one
+    std::uint32_t refusals = 0;
+    bool disk_recovered = false;
+    bool owes_a_try = false;
+
+    bool suffice() const { return any && !owes_a_try; }
+    void on_mark(std::string_view name);
+    void on_state_brought();
+  };
   struct Partition {
     Index damaged_to{};           // the furthest that a segment reached which has gone with damage
     std::deque<Applied> known{};  // as `entries`, but also of earlier lives, and damaged ones
@@ -46,6 +60,7 @@ class HistoryWatch {
     std::optional<Index> lets_go{};  // as last seen
     bool installs = false;           // likewise
     Index durable{};  // when it was last seen without a catch-up, which decides by what is durable
+    Waits waits{};
     TxnId next{};
     std::deque<Applied> entries{};  // of its log, with transactions
   };
@@ -67,7 +82,6 @@ class HistoryWatch {
   std::vector<Partition> partitions_;
   std::set<std::string> heirs_;      // successors for whose sake a segment was removed
   std::set<std::string> abandoned_;  // by their writers, in this life: nobody has counted on them
-  bool has_waited_ = false;          // a catch-up or a full journal for the mender, in this life
 };
 
 }  // namespace reel::harness
