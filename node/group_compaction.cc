@@ -135,6 +135,14 @@ void Group::on_history(Context& context) {
   }
 }
 
+// A damaged file may have gone from between whole ones, which without a mark stay even if they have no transactions.
+void Group::on_dropped(Context& context) {
+  on_history(context);  // whoever waited for it must not wait for ever
+  if (mend_at_ != io::kNever || !context.archive.has_hole(id_)) return;
+  note(NoteMark{"group.dropping_leaves_a_hole"}, context);
+  mend_at_ = context.now.monotonic;
+}
+
 void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& context) {
   for (const segments::Seal& seal : sealed) {
     const segments::Summary& summary = seal.summary;
