@@ -13,22 +13,6 @@ using segments::FileKind;
 
 constexpr GroupId kGroup{1};
 
-void rot(TestDisk& disk, const segments::FileName& name, std::uint64_t sector) {
-  std::vector<std::byte> bytes(io::kSectorBytes, std::byte{0x5a});
-  disk.damage(text_of(name), sector, Bytes::copy_of(bytes));
-}
-
-void rot_bodies(TestDisk& disk) {
-  const std::vector<std::byte> garbage(io::kSectorBytes, std::byte{0x5a});
-  for (const auto& [name, file] : disk.image()) {
-    if (journal::sequence_of(name) == 0) continue;
-    for (const auto& [sector, content] : file.sectors) {
-      if (sector > pair_options().journal.identity_sectors && sector + 1 < file.size / io::kSectorBytes)
-        disk.damage(name, sector, Bytes::copy_of(garbage));
-    }
-  }
-}
-
 class Mending : public testing::Test {
  protected:
   void SetUp() override {

@@ -146,11 +146,13 @@ TEST(StateMachine, AnswersComeInPortions) {
   ASSERT_TRUE(alone.until([&] { return alone.leads(1); }));
   for (std::uint64_t call = 1; call <= 20; ++call) alone.ask(call, QueryCall{GroupId(1), true, {}});
   EXPECT_LE(alone.replies.size(), 1u);
+  const io::Instant asked = alone.time();
   while (alone.replies.size() < 20) {
     const std::size_t before = alone.replies.size();
     ASSERT_TRUE(alone.until([&] { return alone.replies.size() > before; }));
     EXPECT_LE(alone.replies.size(), before + 1);
   }
+  EXPECT_LT(alone.time() - asked, io::milliseconds(5)) << "no portion waits for a heartbeat";
 }
 
 }  // namespace

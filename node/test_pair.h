@@ -29,6 +29,22 @@ inline NodeOptions pair_options() {
   return options;
 }
 
+inline void rot(journal::TestDisk& disk, const segments::FileName& name, std::uint64_t sector) {
+  std::vector<std::byte> bytes(io::kSectorBytes, std::byte{0x5a});
+  disk.damage(text_of(name), sector, Bytes::copy_of(bytes));
+}
+
+inline void rot_bodies(journal::TestDisk& disk) {
+  const std::vector<std::byte> garbage(io::kSectorBytes, std::byte{0x5a});
+  for (const auto& [name, file] : disk.image()) {
+    if (journal::sequence_of(name) == 0) continue;
+    for (const auto& [sector, content] : file.sectors) {
+      if (sector > pair_options().journal.identity_sectors && sector + 1 < file.size / io::kSectorBytes)
+        disk.damage(name, sector, Bytes::copy_of(garbage));
+    }
+  }
+}
+
 class Pair {
  public:
   struct Replica {
@@ -70,6 +86,7 @@ class Pair {
       any = true;
       step(*replica, DiskDone{replica->disk.finish(0)});
     }
+    if (!any && wakes_early && !wake_in_vain()) return;
     if (!any) now_.monotonic = std::max(now_.monotonic, std::min(one.wake, two.wake));
     for (Replica* replica : {&one, &two}) {
       if (replica->wake <= now_.monotonic) step(*replica, Tick{});
@@ -125,7 +142,10 @@ class Pair {
   Replica one;
   Replica two{NodeId(2), pair_options()};
   std::string halted;
-  bool cut = false;  // messages wait
+  bool cut = false;          // messages wait
+  bool wakes_early = false;  // both, just before each alarm
+  int overslept =
+      0;  // how often one had something to do then, which had waited for a time that it did not name
   io::Instant time() const { return now_.monotonic; }
 
  private:
@@ -134,9 +154,23 @@ class Pair {
     NodeId to;
     PeerBatch batch;
   };
+  // Once at once, for what the last step has left, and once at the last moment. False: something has come of it.
+  bool wake_in_vain() {
+    const auto finds_work = [this] {
+      const std::size_t before = deeds_;
+      for (Replica* replica : {&one, &two}) step(*replica, Tick{});
+      return deeds_ > before;
+    };
+    if (finds_work()) return false;
+    now_.monotonic = std::max(now_.monotonic, std::min(one.wake, two.wake) - io::nanoseconds(1));
+    if (!finds_work()) return true;
+    ++overslept;
+    return false;
+  }
   void step(Replica& replica, const Event& event) {
     replica.wake = io::kNever;
     replica.node.step(now_, event, replica.out);
+    deeds_ += replica.out.sends.size() + replica.out.replies.size() + replica.out.disk.requests().size();
     if (replica.out.halt) halted = replica.out.halt->why;
     if (replica.out.wake_at) replica.wake = *replica.out.wake_at;
     for (const Note& note : replica.out.notes) {
@@ -149,6 +183,7 @@ class Pair {
 
   io::Now now_{};
   std::deque<Message> messages_;
+  std::size_t deeds_ = 0;  // messages, answers and requests to disks
   std::uint64_t sequence_ = 0;
   std::uint64_t orders_ = UINT32_MAX;  // numbers their calls, downward
 };

@@ -5,7 +5,7 @@
 //   oversleep   it does something all the same
 //
 // Not judged is what a node looks for with its heartbeats on purpose: a disk that hangs, the pauses between attempts at damage and at files
-// that could not be opened, and the time after which a call is refused.
+// that could not be opened, and the time after which a call is refused. Rare waits have tests: node/alarms_test.cc.
 //
 // Cost: O(1) a step; O(partitions) if an early wake-up does something.
 #pragma once
