@@ -174,6 +174,16 @@ std::vector<std::string> missing_faults(const CampaignReport& report) {
   return missing;
 }
 
+std::string advice_on_missing(const CampaignReport& report, std::string_view missing) {
+  std::string advice = "the campaign proves nothing about it";
+  const auto kind = sim::fault_by_name(missing);
+  if (kind && report.faults[*kind].downgraded > report.faults[*kind].fired) {
+    advice +=
+        "; mostly it was downgraded, since the cluster could spare no more: name fewer faults beside it";
+  }
+  return advice;
+}
+
 std::vector<Cell> never_visited(const CampaignReport& report) {
   std::vector<Cell> never;
   for (std::size_t i = 0; i < sim::kFaultKinds; ++i) {
@@ -305,7 +315,7 @@ std::string to_junit(const CampaignReport& report, const std::vector<std::string
   }
   for (const std::string& fault : missing) {
     failed("fault " + fault, "coverage", "it never fired or was never noticed",
-           "the campaign proves nothing about it");
+           advice_on_missing(report, fault));
   }
   for (const std::string& gap : gaps) failed(gap, "coverage", "it is not the whole campaign", gap);
   return xml + "</testsuite>\n</testsuites>\n";

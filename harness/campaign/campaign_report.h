@@ -82,6 +82,8 @@ class CampaignReport {
 // branches ("rare." and their names, node/rare.h) that it never took, if its workload reaches them. Empty for smaller ones, calm
 // ones, and those of fewer than three nodes: these can spare none, so the ledger refuses much, and peers notice most of the rest.
 [[nodiscard]] std::vector<std::string> missing_faults(const CampaignReport& report);
+// Of one of those, for people: what that means, and what may help.
+[[nodiscard]] std::string advice_on_missing(const CampaignReport& report, std::string_view missing);
 
 // Fault by fault, in which phases and roles of a replica it struck, for people; and those that it never did, of the kinds that
 // its options allow.

@@ -586,6 +586,16 @@ TEST(CampaignReports, MissWhatCouldHaveHappened) {
   EXPECT_EQ(missing_faults(report), Names());
 }
 
+// Who names many faults could be told that one is missing, and not that the others have crowded it out.
+TEST(CampaignReports, SayWhenAFaultWasCrowdedOut) {
+  CampaignReport report;
+  report.faults[sim::FaultKind::disk_lying_sync] = {.armed = 2492, .downgraded = 2439};
+  report.faults[sim::FaultKind::disk_rot] = {.armed = 100, .fired = 90, .downgraded = 10};
+  EXPECT_TRUE(advice_on_missing(report, "disk.lying_sync").contains("downgraded"));
+  EXPECT_FALSE(advice_on_missing(report, "disk.rot").contains("downgraded"));
+  EXPECT_FALSE(advice_on_missing(report, "rare.node.wakes_early").contains("downgraded"));
+}
+
 // A search that returns to few shapes could be failed for what none of them arms.
 TEST(CampaignReports, OweCoverageByShapesNotByRuns) {
   CampaignReport report;

@@ -137,7 +137,7 @@ void print_report(const CampaignReport& report, const std::vector<std::string>& 
         report.undecided());
   }
   for (const std::string& fault : missing) {
-    fmt::print("{} never happened or was never noticed: the campaign proves nothing about it\n", fault);
+    fmt::print("{} never happened or was never noticed: {}\n", fault, advice_on_missing(report, fault));
   }
 }
 
