@@ -35,6 +35,7 @@ class Alarms : public testing::Test {
   std::optional<Pair> pair_;
 };
 
+// A reader could hear late that there is nothing new.
 TEST_F(Alarms, ForAFeedThatWaitsInVain) {
   begin();
   Pair::Replica& leader = pair_->leader();
@@ -46,6 +47,7 @@ TEST_F(Alarms, ForAFeedThatWaitsInVain) {
   expect_no_oversleeping_until([&] { return leader.node.group(kPartition)->footprint().calls == 0; });
 }
 
+// Its partitions could go to others later than it had agreed to.
 TEST_F(Alarms, ForAMemberThatFallsSilent) {
   begin();
   Pair::Replica& leader = pair_->leader();
@@ -59,6 +61,7 @@ TEST_F(Alarms, ForAMemberThatFallsSilent) {
   expect_no_oversleeping_until([&] { return !has_a_member(); });
 }
 
+// A question that was lost could wait for the next message, which may never come.
 TEST_F(Alarms, ForAskingAgainForADamagedBody) {
   begin();
   pair_->append();
@@ -70,6 +73,7 @@ TEST_F(Alarms, ForAskingAgainForADamagedBody) {
   expect_no_oversleeping_until([&] { return pair_->time() > later; });
 }
 
+// A mender whose helper is gone could wait for that as well.
 TEST_F(Alarms, ForAskingAgainForADamagedSegment) {
   begin();
   rot_history_of_two();
@@ -77,6 +81,7 @@ TEST_F(Alarms, ForAskingAgainForADamagedSegment) {
   expect_no_oversleeping_until([&] { return pair_->two.marks["group.mending_asked_in_vain"] >= 3; });
 }
 
+// Mending could crawl at one block for each heartbeat.
 TEST_F(Alarms, ForEachSliceOfMendingAndEachTurnOfWhoHelps) {
   NodeOptions options = pair_options();
   options.archive_pace.bytes_per_second = 10'000;

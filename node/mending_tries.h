@@ -27,14 +27,14 @@ class MendingTries {
 
   // Of the segment that ends here.
   void begin(Index last) {
-    REEL_ASSERT(last > tried_to_);
+    REEL_CHECK(last > tried_to_);
     tried_to_ = last;
   }
   // Its successor is whole. Where that has ended early, the rest is a gap, which has a try of its own.
   void succeeded(Index last) { tried_to_ = last; }
   // The disk has not taken its successor, which begins with `first`.
   void refused(Index first, io::Instant again_at) {
-    REEL_ASSERT(Index() < first && first <= tried_to_);
+    REEL_CHECK(Index() < first && first <= tried_to_);
     if (refusals_ < kRefusalsMax) ++refusals_;
     if (refusals_ == kRefusalsMax) return;
     tried_to_ = Index(first.value - 1);

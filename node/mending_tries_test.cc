@@ -17,6 +17,7 @@ int tries_until_it_may_go(MendingTries& tries) {
   return count;
 }
 
+// One error could use up all tries at once; or what nobody has could be asked for again.
 TEST(MendingTries, ARefusedTryIsRepeatedAfterAPauseAndNoEarlierOne) {
   MendingTries tries;
   tries.begin(Index(10));
@@ -28,6 +29,7 @@ TEST(MendingTries, ARefusedTryIsRepeatedAfterAPauseAndNoEarlierOne) {
   EXPECT_FALSE(tries.pauses(kLater));
 }
 
+// A node that is behind could stay out of the quorum for good.
 TEST(MendingTries, ADiskThatTakesStatesAndNoSegmentsDoesNotHoldALogForEver) {
   MendingTries tries;
   EXPECT_EQ(tries_until_it_may_go(tries), 3);
@@ -37,6 +39,7 @@ TEST(MendingTries, ADiskThatTakesStatesAndNoSegmentsDoesNotHoldALogForEver) {
   EXPECT_EQ(tries_until_it_may_go(tries), 0);
 }
 
+// Every catch-up could be done twice.
 TEST(MendingTries, WhatNobodyHadIsNotTriedAgainBecauseTheDiskWorks) {
   MendingTries tries;
   tries.begin(Index(20));
@@ -44,6 +47,7 @@ TEST(MendingTries, WhatNobodyHadIsNotTriedAgainBecauseTheDiskWorks) {
   EXPECT_EQ(tries.tried_to(), Index(20));
 }
 
+// A node that has run for long could have no patience left.
 TEST(MendingTries, RefusalsAreCountedAnewWhenTheLogHasGone) {
   MendingTries tries;
   for (int i = 0; i < 2; ++i) {
