@@ -144,8 +144,7 @@ class Pair {
   std::string halted;
   bool cut = false;          // messages wait
   bool wakes_early = false;  // both, just before each alarm
-  int overslept =
-      0;  // how often one had something to do then, which had waited for a time that it did not name
+  int overslept = 0;         // how often one had something to do then
   io::Instant time() const { return now_.monotonic; }
 
  private:

@@ -515,8 +515,8 @@ TEST(Raft, ImpossibleAnswersAreRefusedAndCounted) {
   const Term term = core.term();
   network.input(kA, Received{kB, message(term, AppendReply{true, Index(99), {}, {}, 0})});
   network.input(kA, Received{kB, message(term, AppendReply{true, Index(1), {}, {}, 99})});
-  network.input(kA, Received{kB, message(term, AppendReply{false, {}, {}, Index(99), 0})});
-  network.input(kA, Received{kB, message(term, AppendReply{false, {}, {}, Index(0), 0})});
+  network.input(kA, Received{kB, message(term, AppendReply{false, {}, {}, Index(99), 1})});
+  network.input(kA, Received{kB, message(term, AppendReply{false, {}, {}, Index(0), 1})});
   network.input(kA, Received{kB, message(term, AppendRequest{})});  // another leader of our term
   EXPECT_EQ(core.counters().impossible, before + 5);
   EXPECT_EQ(core.role(), Role::leader);

@@ -157,7 +157,10 @@ void Core::receive(NodeId from, const PeerMessage& message, const AppendReply& r
   // What is being resolved was sent to nobody, and may be cut.
   const Fault* uncertain = resolving_ ? first_uncertain() : nullptr;
   const bool unsent = reply.accepted && uncertain != nullptr && uncertain->index <= about;
-  if (reply.round > round_ || about > last_index() || (!reply.accepted && about == Index()) || unsent) {
+  // A request of an earlier term is refused wherever it begins, and the log may have been longer then.
+  const bool may_be_of_the_past = !reply.accepted && reply.round == 0;
+  const bool is_beside_the_log = about > last_index() || (!reply.accepted && about == Index());
+  if (reply.round > round_ || (is_beside_the_log && !may_be_of_the_past) || unsent) {
     ++counters_.impossible;
     return;
   }
@@ -191,7 +194,8 @@ void Core::on_accepted(NodeId from, Progress& peer, const AppendReply& reply, Ou
 
 void Core::on_rejected(NodeId from, Progress& peer, const AppendReply& reply, Output& out) {
   const bool probing = peer.state == Progress::State::probe;
-  if (reply.rejected <= peer.match || (probing && reply.rejected + 1 != peer.next)) {
+  if (reply.rejected <= peer.match || reply.rejected > last_index() ||
+      (probing && reply.rejected + 1 != peer.next)) {
     ++counters_.stale;
     return;
   }

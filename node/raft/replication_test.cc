@@ -47,6 +47,25 @@ TEST(Raft, ReorderedPipelineCatchesUp) {
   EXPECT_SOUND(network);
 }
 
+TEST(Raft, ARefusalOfAnEarlierTermsAppendIsAnAnswerWhereverThatBegan) {
+  // Before the first entry, or behind a log that has been cut since: its sender is there all the same, and has broken no rule.
+  for (const Index previous : {Index(0), Index(1), Index(99)}) {
+    TestNetwork network(3);
+    ASSERT_TRUE(network.elect(kA));
+    network.settle();
+    network.isolate(kA);
+    network.input(kA, TimedOut{Timer::quorum});
+    const Core& core = network.core(kA);
+    const Index next = core.progress_of(kB)->next;
+    network.input(kA, Received{kB, message(core.term(), AppendReply{false, {}, {}, previous, 0})});
+    EXPECT_EQ(core.counters().impossible, 0u);
+    EXPECT_EQ(core.progress_of(kB)->next, next);
+    EXPECT_EQ(core.progress_of(kB)->state, Progress::State::replicate);
+    network.input(kA, TimedOut{Timer::quorum});
+    EXPECT_EQ(core.role(), Role::leader);
+  }
+}
+
 TEST(Raft, CommittedEntriesStay) {
   // Whoever asks to overwrite a committed entry is wrong; obeying loses data, aborting lets a peer kill us
   // (S29, S33).
