@@ -9,8 +9,6 @@
 namespace reel::node {
 namespace {
 
-using segments::FileKind;
-
 constexpr GroupId kPartition{1};
 
 class Alarms : public testing::Test {
@@ -19,11 +17,6 @@ class Alarms : public testing::Test {
     pair_.emplace(of_one);
     pair_->leader();
     pair_->wakes_early = true;
-  }
-  void rot_history_of_two() {
-    while (pair_->halted.empty() && pair_->files(pair_->two, FileKind::segment).size() < 4) pair_->append();
-    for (const segments::Summary& segment : pair_->files(pair_->two, FileKind::segment))
-      rot(pair_->two.disk, segment.name(), 1);
   }
   template <class Condition>
   void expect_no_oversleeping_until(Condition condition) {
@@ -76,7 +69,7 @@ TEST_F(Alarms, ForAskingAgainForADamagedBody) {
 // A mender whose helper is gone could wait for that as well.
 TEST_F(Alarms, ForAskingAgainForADamagedSegment) {
   begin();
-  rot_history_of_two();
+  pair_->pack_and_rot(pair_->two);
   pair_->cut = true;
   expect_no_oversleeping_until([&] { return pair_->two.marks["group.mending_asked_in_vain"] >= 3; });
 }
@@ -86,7 +79,7 @@ TEST_F(Alarms, ForEachSliceOfMendingAndEachTurnOfWhoHelps) {
   NodeOptions options = pair_options();
   options.archive_pace.bytes_per_second = 10'000;
   begin(options);
-  rot_history_of_two();
+  pair_->pack_and_rot(pair_->two);
   expect_no_oversleeping_until([&] {
     if (pair_->one.marks["group.history_has_to_wait"] == 0)
       pair_->append();  // only who is busy makes others wait

@@ -8,7 +8,6 @@
 namespace reel::node {
 namespace {
 
-using journal::TestDisk;
 using segments::FileKind;
 
 constexpr GroupId kGroup{1};
@@ -209,10 +208,7 @@ class MendingFromAnother : public testing::Test {
   // All that the second one has packed is damaged.
   static std::unique_ptr<Pair> damaged_pair(const NodeOptions& of_the_other) {
     auto pair = std::make_unique<Pair>(of_the_other);
-    while (pair->halted.empty() && pair->files(pair->two, FileKind::segment).size() < 4) pair->append();
-    for (const segments::Summary& segment : pair->files(pair->two, FileKind::segment)) {
-      rot(pair->two.disk, segment.name(), 1);
-    }
+    pair->pack_and_rot(pair->two);
     EXPECT_TRUE(pair->until([&] { return damages(*pair) > 0; })) << pair->halted;
     return pair;
   }

@@ -138,6 +138,12 @@ class Pair {
   std::vector<segments::Summary> files(const Replica& replica, segments::FileKind kind) const {
     return replica.node.archive()->files(GroupId(1), kind);
   }
+  // Appends until it has four segments, and damages each.
+  void pack_and_rot(Replica& replica) {
+    while (halted.empty() && files(replica, segments::FileKind::segment).size() < 4) append();
+    for (const segments::Summary& segment : files(replica, segments::FileKind::segment))
+      rot(replica.disk, segment.name(), 1);
+  }
 
   Replica one;
   Replica two{NodeId(2), pair_options()};
