@@ -510,6 +510,7 @@ TEST(Raft, ImpossibleAnswersAreRefusedAndCounted) {
   network.hold_disk(kA, true);
   network.isolate(kA);
   network.propose(kA);
+  network.input(kA, TimedOut{Timer::heartbeat});  // round 1: a refusal that echoes it is of this term
   Core& core = network.core(kA);
   const std::uint64_t before = core.counters().impossible;
   const Term term = core.term();
