@@ -191,10 +191,8 @@ class Group {
   bool on_read(const io::DiskResult& result, Context& context);
   // A result that belongs to DiskOwner::archive and to a file that is made for this group; false if it is not ours.
   bool on_archive(const io::DiskResult& result, Context& context);
-  // The archive has served this group: whoever waits for it may ask again.
+  // The archive has served this group, or retention has removed some of its files: whoever waits for it may ask again.
   void on_history(Context& context);
-  // Retention has removed some of its files.
-  void on_dropped(Context& context);
   // Fires due timers, collects durability, proposes, applies, answers. Call at the end of each step, before the
   // journal forms batches; true if anything happened.
   bool pump(Context& context);

@@ -126,21 +126,12 @@ bool Group::hand_over(Context& context) {
   return bytes > 0;
 }
 
-// Blocks that were read for this group are there.
 void Group::on_history(Context& context) {
   bodies_arrived_ = true;
   if (reader_) compact_at_ = context.now.monotonic;
-  if (mender_ || (mend_at_ == io::kNever && context.archive.is_damaged(id_))) {
+  if (mender_ || (mend_at_ == io::kNever && context.archive.needs_mending(id_))) {
     mend_at_ = context.now.monotonic;
   }
-}
-
-// A damaged file may have gone from between whole ones, which without a mark stay even if they have no transactions.
-void Group::on_dropped(Context& context) {
-  on_history(context);  // whoever waited for it must not wait for ever
-  if (mend_at_ != io::kNever || !context.archive.has_hole(id_)) return;
-  note(NoteMark{"group.dropping_leaves_a_hole"}, context);
-  mend_at_ = context.now.monotonic;
 }
 
 void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& context) {
@@ -164,8 +155,6 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
       context.archive.add(seal);
     }
     note(NoteMark{saved ? "group.snapshot_saved" : "group.segment_sealed"}, context);
-    const bool leaves_a_hole = !saved && end && end->entry.index < summary.begin.entry.index;
-    if (leaves_a_hole && mend_at_ == io::kNever) mend_at_ = context.now.monotonic;
     if (saved && !catch_up_) choose_front(context.pinned == id_, context);
   }
 }
@@ -238,7 +227,7 @@ bool Group::on_archive(const io::DiskResult& result, Context& context) {
     keep_sealed(compactor_->take_sealed(), context);
     const auto leftover = compactor_->take_leftover();
     if (leftover) keep_leftover(context.archive, *leftover, compactor_->replaces());
-    if (mend_at_ == io::kNever && (leftover || context.archive.is_damaged(id_)))
+    if (mend_at_ == io::kNever && (leftover || context.archive.needs_mending(id_)))
       mend_at_ = context.now.monotonic;
     if (compactor_->take_failure()) {
       note(NoteMark{"group.compaction_failed"}, context);

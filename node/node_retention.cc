@@ -80,7 +80,7 @@ bool Node::drop_segments(Group& group, io::Duration look, Context& context) {
   for (const segments::FileName& name : unneeded) archive_->remove(name, context.out.disk);
   if (unneeded.empty()) return false;
   if (context.out.wants_notes) context.out.notes.push_back(NoteMark{"node.drops_history"});
-  group.on_dropped(context);
+  group.on_history(context);
   return unneeded.size() >= kSegmentsAtOnce;
 }
 

@@ -99,7 +99,9 @@ void Archive::add(const Seal& seal) {
   std::vector<File*>& run = runs_[name.group];
   const auto behind =
       std::ranges::partition_point(run, [&](const File* other) { return other->seal.summary.name() < name; });
-  run.insert(behind, &file);
+  const auto added = run.insert(behind, &file);
+  mind_hole_before(run, added);
+  mind_hole_before(run, added + 1);
 }
 
 void Archive::add_leftover(const FileName& name) {
@@ -251,7 +253,8 @@ void Archive::forget(const FileName& name) {
   if (name.kind == FileKind::segment) {
     segment_bytes_.at(name.group) -= summary.stored_bytes;
     const auto run = runs_.find(name.group);
-    std::erase(run->second, &file);
+    behind_holes_.erase(name);
+    mind_hole_before(run->second, run->second.erase(std::ranges::find(run->second, &file)));
     if (run->second.empty()) {
       runs_.erase(run);
       segment_bytes_.erase(name.group);
@@ -358,17 +361,27 @@ ArchiveTotals Archive::totals() const { return totals_; }
 
 // ---- damage
 
+// It has got another neighbour in front, or lost the last one. May be the end of the run.
+void Archive::mind_hole_before(const std::vector<File*>& run, std::vector<File*>::const_iterator segment) {
+  if (segment == run.end()) return;
+  const Summary& summary = (*segment)->seal.summary;
+  if (segment != run.begin() && summary.begin.entry.index > segment[-1]->seal.summary.end.entry.index) {
+    behind_holes_.insert(summary.name());
+  } else {
+    behind_holes_.erase(summary.name());
+  }
+}
+
 bool Archive::has_hole(GroupId group, TxnId from) const {
-  const auto run = runs_.find(group);
-  const auto are_apart = [from](const File* one, const File* next) {
-    const Position& begin = next->seal.summary.begin;
-    return begin.entry.index > one->seal.summary.end.entry.index && begin.next_id >= from;
-  };
-  return run != runs_.end() && std::ranges::adjacent_find(run->second, are_apart) != run->second.end();
+  auto name = behind_holes_.lower_bound({group, FileKind::segment, Index()});
+  for (; name != behind_holes_.end() && name->group == group; ++name) {
+    if (files_.at(*name).seal.summary.begin.next_id >= from) return true;
+  }
+  return false;
 }
 
 std::vector<Damage> Archive::damages(GroupId group) const {
-  if (!is_damaged(group) && !has_hole(group)) return {};
+  if (!needs_mending(group)) return {};
   struct Piece {
     FileName name;
     const File* file;  // nullptr: broken

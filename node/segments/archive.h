@@ -149,10 +149,12 @@ class Archive {
   [[nodiscard]] Position reach(GroupId group) const { return end(group).value_or(Position{}); }
   // The entry before `first`, if a segment ends or begins there.
   [[nodiscard]] std::optional<EntryId> entry_before(GroupId group, Index first) const;
-  // Some of ArchiveTotals::damaged is of this group. Cheap, so ask this first.
+  // Some of ArchiveTotals::damaged is of this group.
   [[nodiscard]] bool is_damaged(GroupId group) const { return damaged_.contains(group); }
-  // Between two of its whole segments, of which the later one begins with transaction `from` or behind it. Looks at all of them.
+  // Between two of its whole segments, of which the later one begins with transaction `from` or behind it. Looks at its holes only.
   [[nodiscard]] bool has_hole(GroupId group, TxnId from = {}) const;
+  // Either of the two; else there are no damages(). Cheap enough for each result of the disk.
+  [[nodiscard]] bool needs_mending(GroupId group) const { return is_damaged(group) || has_hole(group); }
   // What is known so far: files at once, blocks when somebody reads them. In order. Looks at all files of the group.
   [[nodiscard]] std::vector<Damage> damages(GroupId group) const;
   // One of those is an error of the device, which may pass.
@@ -263,6 +265,7 @@ class Archive {
   void on_open(File& file, const io::DiskResult& result, node::DiskQueue& out);
   void on_index(File& file, const io::DiskResult& result, node::DiskQueue& out);
   void give_up(File& file, Problem problem);
+  void mind_hole_before(const std::vector<File*>& run, std::vector<File*>::const_iterator segment);
   void count_damage(GroupId group, std::int64_t more);
   void note_found(const FileName& file, std::uint64_t offset);
   void remove(const FileName& name, std::optional<Seal> successor, node::DiskQueue& out);
@@ -306,7 +309,8 @@ class Archive {
   std::map<FileName, File> files_;
   std::map<GroupId, std::vector<File*>> runs_;      // segments in order; never empty
   std::map<GroupId, std::uint64_t> segment_bytes_;  // of each run
-  std::map<FileName, Problem> broken_;              // without a seal that holds
+  std::set<FileName> behind_holes_;     // of the runs: those that begin later than the one before ends
+  std::map<FileName, Problem> broken_;  // without a seal that holds
   std::map<FileName, std::uint64_t> unopened_;  // the sizes of those, in either table, whose open has failed
   std::map<GroupId, Reopening> reopenings_;
   std::map<FileName, Seal> drafts_;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <bit>
 #include <set>
 
 #include "node/journal/sector.h"
@@ -371,6 +372,31 @@ TEST(Archive, MissingAndDamagedFilesAreFindings) {
   shelf.settle();
   EXPECT_EQ(shelf.read(history.group, Index(5)).error(), Lack::before);
   EXPECT_EQ(shelf.archive.damages(history.group).size(), 2u);
+}
+
+// Holes are kept account of as segments come and go: could one be overlooked, or stay when it is closed or has become the front?
+TEST(Archive, HolesFollowTheSegmentsThatComeAndGo) {
+  constexpr std::uint32_t kSegments = 4;
+  const History history = test_history(9, kSegments * 10, 200);
+  for (std::uint32_t before = 0; before < 1u << kSegments; ++before) {
+    for (std::uint32_t changed = 0; changed < kSegments; ++changed) {
+      Shelf shelf;
+      const auto write = [&](std::uint32_t i) { shelf.write(history, i * 10, i * 10 + 10, small_blocks()); };
+      for (std::uint32_t i = 0; i < kSegments; ++i) {
+        if ((before >> i & 1) != 0) write(i);
+      }
+      const std::uint32_t after = before ^ 1u << changed;
+      if (after > before) {
+        write(changed);
+      } else {
+        shelf.archive.remove({history.group, FileKind::segment, Index(changed * 10 + 1)}, shelf.queue);
+      }
+      const bool are_apart = std::popcount(after & ~(after << 1)) > 1;  // more than one run of ones
+      EXPECT_EQ(shelf.archive.needs_mending(history.group), are_apart) << before << " to " << after;
+      EXPECT_EQ(shelf.archive.damages(history.group).size(), are_apart ? 1u : 0u);
+      EXPECT_FALSE(shelf.archive.needs_mending(GroupId(history.group.value - 1)));
+    }
+  }
 }
 
 // Three segments of ten entries each, of which the boot could open none.
