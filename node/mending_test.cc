@@ -1,4 +1,4 @@
-// Two nodes with disks of their own: what rots on one of them, with nobody reading it, comes back from the other.
+// Two nodes with disks of their own: what rots on one of them, with nobody reading it, comes back from the other, or from its own log.
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -231,6 +231,78 @@ TEST_F(MendingFromAnother, WhoIsBusy) {
   for (int i = 0; i < 3000 && damages(*pair) > 0; ++i) pair->append();
   EXPECT_EQ(damages(*pair), 0u) << pair->halted;
   EXPECT_GT(pair->one.marks["group.history_has_to_wait"], 0);
+}
+
+// A node without others, whose log has the last copy of a ruined segment, and whose disk takes everything but a successor of that.
+class AFullJournal : public testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(alone_->until([&] { return alone_->leads(1); })) << alone_->halted;
+    for (std::size_t saved = 1; saved <= 2; ++saved) {
+      append();
+      alone_->step(SaveNow{});
+      ASSERT_TRUE(alone_->until([&] { return files(FileKind::snapshot).size() == saved && is_at_rest(); }));
+    }
+    ruined_ = files(FileKind::segment).back();
+    ASSERT_LE(log_begins(), ruined_.name().index);
+    journal::TestDisk::Image image = alone_->disk.image();
+    for (auto& [sector, content] : image.at(text_of(ruined_.name())).sectors)
+      content = Bytes::copy_of(std::string(io::kSectorBytes, 'z'));
+    alone_ = std::make_unique<Alone>(image, 2, options());
+    alone_->disk.fault = [this](const io::DiskRequest& request) {
+      const bool refuses = refusals_.size() < refusals_max_ && segments::successor_from(request.name);
+      if (!refuses || request.verb != io::DiskVerb::create) return io::DiskStatus::ok;
+      if (alone_->marks.erase("group.journal_waits_for_the_mender") > 0) refusals_.push_back(alone_->time());
+      return io::DiskStatus::no_space;
+    };
+    ASSERT_TRUE(alone_->until([&] { return alone_->leads(1); })) << alone_->halted;
+  }
+  void append_until_the_log_goes() {
+    while (log_begins() <= ruined_.end.entry.index && appended_ < 2000 && !HasFailure()) append();
+    ASSERT_GT(log_begins(), ruined_.end.entry.index);
+  }
+  static NodeOptions options() {
+    NodeOptions options = small();
+    options.journal_bytes_max = 4 * options.journal.file_bytes;
+    return options;
+  }
+
+  std::unique_ptr<Alone> alone_ = std::make_unique<Alone>(fresh(), 1, options());
+  segments::Summary ruined_;
+  std::size_t refusals_max_ = SIZE_MAX;
+  std::vector<io::Instant> refusals_;  // of the tries for which the journal waits
+
+ private:
+  void append() {
+    ++appended_;
+    alone_->ask(appended_, single_append(kGroup, {1, 1}, Sequence(appended_)));
+    EXPECT_TRUE(alone_->until([&] { return alone_->answered<AppendResult>(appended_); })) << alone_->halted;
+    // Time passes, too.
+    const io::Instant next = alone_->time() + io::milliseconds(1);
+    EXPECT_TRUE(alone_->until([&] { return alone_->time() >= next; })) << alone_->halted;
+  }
+  std::vector<segments::Summary> files(FileKind kind) const {
+    return alone_->node().archive()->files(kGroup, kind);
+  }
+  Index log_begins() const { return alone_->node().group(kGroup)->core().first_index(); }
+  bool is_at_rest() const { return alone_->disk.pending() == 0; }
+
+  std::uint64_t appended_ = 0;
+};
+
+// Could a moment without space use up all tries, and the last copy go with the log?
+TEST_F(AFullJournal, WaitsUntilTheDiskTakesATry) {
+  refusals_max_ = MendingTries::kRefusalsMax - 1;
+  ASSERT_NO_FATAL_FAILURE(append_until_the_log_goes());
+  ASSERT_EQ(refusals_.size(), refusals_max_);
+  EXPECT_GE(refusals_[1] - refusals_[0], options().group.election_timeout);
+  EXPECT_TRUE(alone_->node().archive()->holds(kGroup, Index(1), ruined_.end.entry.index));
+}
+
+// Could one file that cannot be made let the journal of all partitions fill the disk?
+TEST_F(AFullJournal, DoesNotWaitForADiskThatTakesNone) {
+  ASSERT_NO_FATAL_FAILURE(append_until_the_log_goes());
+  EXPECT_EQ(refusals_.size(), MendingTries::kRefusalsMax);
 }
 
 }  // namespace
