@@ -2,6 +2,7 @@
 
 #include "io/ports/assert.h"
 #include "node/journal/chain.h"
+#include "node/journal/doubt.h"
 #include "node/journal/file_maker.h"
 #include "node/journal/journal.h"
 #include "node/journal/log_replay.h"
@@ -83,13 +84,13 @@ class Recovery::Impl {
     std::uint64_t length = 0;
     std::size_t batch = 0;  // reading bodies: position in chain_.kept()
     std::uint32_t attempts = 0;
-    bool second_look = false;  // at a header, or at bodies
+    Doubt doubt{};  // of a header, or of bodies
   };
 
   void submit(Op op, node::DiskQueue& out);
   bool retried(const Op& op, const io::DiskResult& result, node::DiskQueue& out);
   bool goes_on_without(const Op& op, node::DiskQueue& out);
-  bool doubted(const Op& op, bool is_whole);
+  bool doubted(Op op, const io::DiskResult& result, bool is_whole);
   void advance(node::DiskQueue& out);
   void feed_reads(node::DiskQueue& out);
 
@@ -208,12 +209,11 @@ bool Recovery::Impl::goes_on_without(const Op& op, node::DiskQueue& out) {
   return true;
 }
 
-// A read may bring other bytes than the disk has, and say nothing. True if this one is made again.
-bool Recovery::Impl::doubted(const Op& op, bool is_whole) {
-  if (is_whole && op.second_look) ++recovered_.misreads;
-  if (is_whole || op.second_look) return false;
+// True if the read is made again.
+bool Recovery::Impl::doubted(Op op, const io::DiskResult& result, bool is_whole) {
+  if (is_whole && op.doubt.has_arisen()) ++recovered_.misreads;
+  if (is_whole || op.doubt.believes(result.data.span())) return false;
   reads_.push_back(op);
-  reads_.back().second_look = true;
   return true;
 }
 
@@ -356,12 +356,12 @@ void Recovery::Impl::on_header(const Op& op, const io::DiskResult& result, node:
   if (op.offset == kSectorBytes) {
     const auto identity = decode_identity_sector(result.data.span());
     file.holds_batches = identity && identity->file_sequence == file.journal.sequence;
-    (void)doubted(op, file.holds_batches);
+    (void)doubted(op, result, file.holds_batches);
     return;
   }
   const auto header = decode_file_header(result.data.span());
   const bool is_own = header && is_in_place(*header, stamp_, file.journal.sequence, op.offset);
-  if (doubted(op, is_own)) return;
+  if (doubted(op, result, is_own)) return;
   if (file.header_unread && !is_own) {  // the first may be whole: no verdict without it
     return fail(Code::io,
                 "recovery: the header of " + file.name + " cannot be read (I/O error), and has no copy",
@@ -618,7 +618,7 @@ std::vector<std::size_t> Recovery::Impl::records_of(const Op& op) const {
   for (std::size_t i = 0; i < batch.sector.records.size(); ++i) {
     const RecordIdentity& record = batch.sector.records[i];
     const bool is_read = record.body_offset >= op.offset && record.body_offset < op.offset + op.length;
-    if (has_body(record.kind) && is_read && (!op.second_look || batch.flaws.contains(i)))
+    if (has_body(record.kind) && is_read && (!op.doubt.has_arisen() || batch.flaws.contains(i)))
       records.push_back(i);
   }
   return records;
@@ -640,7 +640,7 @@ void Recovery::Impl::on_bodies(const Op& op, const io::DiskResult& result) {
     batch.flaws[i] = BodyState::bad;
     is_whole = false;
   }
-  (void)doubted(op, is_whole);
+  (void)doubted(op, result, is_whole);
 }
 
 void Recovery::Impl::on_unreadable_bodies(const Op& op) {
@@ -649,8 +649,7 @@ void Recovery::Impl::on_unreadable_bodies(const Op& op) {
     const RecordIdentity& record = batch.sector.records[i];
     const std::uint64_t bytes = record_bytes(record.identity.size);
     if (bytes < op.length) {
-      reads_.push_back(
-          Op{io::DiskVerb::read, op.file, record.body_offset, bytes, op.batch, 0, op.second_look});
+      reads_.push_back(Op{io::DiskVerb::read, op.file, record.body_offset, bytes, op.batch, 0, op.doubt});
     } else {
       batch.flaws[i] = BodyState::unreadable;
       ++recovered_.unreadable;

@@ -661,7 +661,7 @@ TEST(Recovery, ACrashLoopRollsToANewFile) {
 }
 
 // Could one read that brings other bytes cost the last acknowledged batch, or the directory; or hide a batch behind a torn one, so
-// that the next life writes in front of it? Each read of a boot in turn, all of it.
+// that the next life writes in front of it; or pass a half-made file off as a stranger's? Each read of a boot in turn, all of it.
 TEST(Recovery, NoSingleMisreadChangesWhatIsFound) {
   const TestDisk::Image whole = four_batches().disk.image();
   Life life = four_batches();
@@ -673,10 +673,12 @@ TEST(Recovery, NoSingleMisreadChangesWhatIsFound) {
   TestDisk::Image torn = life.disk.image();
   zero(torn, kFirst, kIdentity + 5);
   ASSERT_EQ(boot(torn).value().cut_batches, 1u);
-  const std::vector<std::vector<std::byte>> others{std::vector<std::byte>(kSectorBytes),
-                                                   sector_of(whole, kFirst, kIdentity + 1),
-                                                   sector_of(whole, file_name(2), 0)};
-  for (const TestDisk::Image& image : {whole, torn}) {
+  TestDisk::Image half_made = whole;
+  half_made.at(file_name(2)).sectors.clear();
+  for (const TestDisk::Image& image : {whole, torn, half_made}) {
+    const std::vector<std::vector<std::byte>> others{
+        std::vector<std::byte>(kSectorBytes), sector_of(image, kFirst, kIdentity + 1),
+        sector_of(image, kFirst, 0), sector_of(image, file_name(2), 0)};
     const Recovered truth = boot(image).value();
     for (const std::vector<std::byte>& other : others) {
       for (std::size_t struck = 0, reads = 1; struck < reads; ++struck) {
@@ -693,7 +695,8 @@ TEST(Recovery, NoSingleMisreadChangesWhatIsFound) {
         ASSERT_TRUE(found.has_value()) << found.error().text;
         EXPECT_EQ(found->last_batch,
                   truth.last_batch);  // its opening: where it lies, what it follows, its numbers
-        EXPECT_EQ(damages(found).size() + found->damaged_identities + found->half_made_files, 0u);
+        EXPECT_EQ(damages(found).size() + found->damaged_identities, 0u);
+        EXPECT_EQ(found->half_made_files, truth.half_made_files);
       }
     }
   }

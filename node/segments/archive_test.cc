@@ -319,6 +319,26 @@ TEST(Archive, SealsThatSeemToBeMissingAreReadAgain) {
   }
 }
 
+// Could the read that is made to be sure be the one that goes wrong, and a file with damaged seals go as unfinished, blocks and all?
+TEST(Archive, NoSingleMisreadChangesWhatAFileIsTakenFor) {
+  const History history = test_history(4, 20, 900);
+  Shelf before;
+  const Seal seal = before.write(history, 0, 20, small_blocks());
+  const FileName name = seal.summary.name();
+  TestDisk::Image image = before.disk.image();
+  for (const std::uint64_t sector : {std::uint64_t{0}, seal.last_sector() / kSectorBytes})
+    image.at(text_of(name)).sectors.at(sector) = Bytes::copy_of(std::string(kSectorBytes, 'z'));
+  for (std::size_t struck = 0, reads = 1; struck < reads; ++struck) {
+    TestDisk disk(image);
+    reads = 0;
+    disk.misread = [&](const io::DiskRequest&, std::span<std::byte> bytes) {
+      if (reads++ == struck) std::ranges::fill(bytes, std::byte{0});
+    };
+    const Shelf shelf(std::move(disk));
+    EXPECT_EQ(shelf.archive.broken(name), Problem::damaged) << struck;
+  }
+}
+
 // Could a whole file pass for damaged, and be given up, since the disk does not take its first seal just now?
 TEST(Archive, ASealThatCannotBeWrittenStopsTheStart) {
   const History history = test_history(4, 20, 900);

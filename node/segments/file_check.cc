@@ -27,7 +27,7 @@ FileCheck::FileCheck(const Stamp& stamp, const FileName& name, std::uint64_t fil
 void FileCheck::submit(Step step, node::DiskQueue& out) {
   if (step != step_) {
     attempts_ = 0;
-    second_look_ = false;
+    doubt_ = {};
   }
   step_ = step;
   io::DiskRequest request;
@@ -86,9 +86,9 @@ std::expected<Seal, Problem> FileCheck::seal_in(const io::DiskResult& result, st
   return std::move(*seal);
 }
 
-// A read may bring other bytes than the disk has, and say nothing; and what seems unfinished is removed. True if it is made again.
-bool FileCheck::doubted(Problem problem, node::DiskQueue& out) {
-  if (problem == Problem::unreadable || std::exchange(second_look_, true)) return false;
+// Of a read that has brought no seal; what seems unfinished is removed. True if it is made again.
+bool FileCheck::doubted(const io::DiskResult& result, node::DiskQueue& out) {
+  if (result.status != io::DiskStatus::ok || doubt_.believes(result.data.span())) return false;
   submit(step_, out);
   return true;
 }
@@ -96,7 +96,7 @@ bool FileCheck::doubted(Problem problem, node::DiskQueue& out) {
 void FileCheck::on_first(const io::DiskResult& result, node::DiskQueue& out) {
   auto seal = seal_in(result, 0);
   if (seal) return judge(std::move(*seal), out);
-  if (doubted(seal.error(), out)) return;
+  if (doubted(result, out)) return;
   first_ = seal.error();
   if (first_ == Problem::unsupported || first_ == Problem::foreign) return judge(first_, out);
   // The size of a sealed file is as durable as its seals: this one was never done, or somebody has cut it.
@@ -112,7 +112,7 @@ void FileCheck::on_last(const io::DiskResult& result, node::DiskQueue& out) {
     seal_.offset = 0;
     return submit(Step::syncing_last, out);
   }
-  if (doubted(seal.error(), out)) return;
+  if (doubted(result, out)) return;
   const bool others = seal.error() == Problem::unsupported || seal.error() == Problem::foreign;
   if (first_ == Problem::missing && !others) {
     auto draft = decode_draft(result.data.span());

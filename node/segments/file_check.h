@@ -6,7 +6,8 @@
 // promised to anybody. If only the last one is there, sealing was cut short or the first sector is lost: it is
 // written anew, since neither may stay alone. If the disk refuses that, the file is neither damaged nor to be counted on.
 // What a newer version or another node sealed halfway is theirs to end or to remove.
-// A snapshot that was on its way from another node stays, for whoever goes on with it. That a seal is not there takes two reads.
+// A snapshot that was on its way from another node stays, for whoever goes on with it. That a seal is not there takes two reads
+// that agree (journal/doubt.h).
 #pragma once
 
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include <variant>
 
 #include "node/disk_queue.h"
+#include "node/journal/doubt.h"
 #include "node/segments/format.h"
 
 namespace reel::segments {
@@ -69,7 +71,7 @@ class FileCheck {
   void judge(Verdict verdict, node::DiskQueue& out);
   bool is_in_place(const Seal& seal, std::uint64_t offset) const;
   std::expected<Seal, Problem> seal_in(const io::DiskResult& result, std::uint64_t offset) const;
-  bool doubted(Problem problem, node::DiskQueue& out);
+  bool doubted(const io::DiskResult& result, node::DiskQueue& out);
   void on_first(const io::DiskResult& result, node::DiskQueue& out);
   void on_last(const io::DiskResult& result, node::DiskQueue& out);
 
@@ -78,7 +80,7 @@ class FileCheck {
   std::uint64_t file_bytes_;
   Step step_ = Step::opening;
   std::uint32_t attempts_ = 0;  // of this step, that failed
-  bool second_look_ = false;    // of this step
+  journal::Doubt doubt_;        // of this step
   io::FileId file_;
   io::DiskOpId awaited_;
   Problem first_{};  // why the first sector does not do; missing: it was never written
