@@ -97,19 +97,24 @@ bool CatchUp::take_snapshot(const ArchiveReply& reply, DiskQueue& out) {
     ++block_;
     any = true;
   }
-  // Whoever has it now has cut it into other blocks.
-  if (!any && resumed() && block_ == resumed_at_) return drop_snapshot(out);
+  // This one has cut it into other blocks, which is as good as not having it.
+  if (!any && ++refusals_ >= kRefusalsMax) return drop_snapshot(out);
   if (block_ < snapshot_.blocks) return any;
   seal_snapshot(out);
   return true;
 }
 
+// As many blocks have come as its head has promised; but they may be the smaller ones of another node.
 void CatchUp::seal_snapshot(DiskQueue& out) {
+  if (snapshot_file_->bytes() != snapshot_.raw_bytes) {
+    drop_snapshot(out);
+    return;
+  }
   step_ = Step::sealing_snapshot;
   snapshot_file_->seal(out);
 }
 
-// It was given up there for a newer one.
+// It was given up there for a newer one, or whoever had it is gone.
 bool CatchUp::drop_snapshot(DiskQueue& out) {
   step_ = Step::giving_up;
   snapshot_file_->give_up("the snapshot is not to be had any more", out);
@@ -314,7 +319,8 @@ bool CatchUp::on_disk(const io::DiskResult& result, DiskQueue& out) {
       next_segment();
     } else if (resumes_ && snapshot_file_->has_room()) {
       resumes_ = false;
-      block_ = resumed_at_ = snapshot_file_->blocks();
+      block_ = snapshot_file_->blocks();
+      resumed_ = block_ > 0;
       if (block_ == snapshot_.blocks) seal_snapshot(out);
     }
     return true;

@@ -7,6 +7,7 @@
 // - Nothing of what comes is believed: heads, checksums and places must hold, and blocks must follow each other.
 // - History ends where the snapshot was taken. It follows the own one, or, if nobody has what comes in between any more,
 //   takes its place.
+// - A snapshot is sealed only with all the bytes that its head has promised, however those who answer have cut theirs into blocks.
 // - whole() only when all of it is durable.
 //
 // The log here may have the last copy of what others cannot bring. So once somebody has failed to, history is taken from it as far
@@ -41,7 +42,7 @@ class CatchUp {
   // question, and if none is here already.
   void resume(const segments::Seal& draft, DiskQueue& out);
   // Some of its blocks were there.
-  bool resumed() const { return resumed_at_ > 0; }
+  bool resumed() const { return resumed_; }
   // Who leads now offers a snapshot of this entry: whoever had the one that was wanted may be gone. One that has begun to come
   // is brought to its end.
   void want(Index offered);
@@ -144,10 +145,11 @@ class CatchUp {
   segments::Summary snapshot_;  // once its first block is there
   std::uint32_t block_ = 0;     // of it, that comes next
   bool resumes_ = false;        // until it is known which are there
-  std::uint32_t resumed_at_ = 0;
+  bool resumed_ = false;
   Ahead ahead_;
   NodeId source_;
-  std::uint32_t refusals_ = 0;  // in a row, of others than the source
+  // In a row: of others than the source, or blocks of the snapshot that do not fit.
+  std::uint32_t refusals_ = 0;
   std::uint64_t segment_bytes_ = 0;
   segments::Decompressor decompressor_;
   std::optional<segments::SnapshotWriter> snapshot_file_;

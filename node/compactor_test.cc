@@ -356,6 +356,33 @@ TEST(CatchUp, BeginsAnewWhenTheRestIsNotToBeHad) {
   }
 }
 
+// Seed 284808087602000071. Who had begun it was gone, and the other's snapshot of that entry was cut elsewhere: it was asked for ever.
+// And if no block has come yet, could as many of the other's as were promised be sealed as the whole state?
+TEST(CatchUp, BeginsAnewWhenTheNextOneCutsItOtherwise) {
+  CompactorOptions finer = small_options();
+  finer.writer.block_bytes = 450;
+  Partition first, next(finer);
+  for (Partition* each : {&first, &next}) {
+    each->grow(500);
+    each->compact(true);
+  }
+  for (const bool a_block_came : {true, false}) {
+    Shelf shelf;
+    CatchUp catch_up(segments::kTestStamp, kGroup, first.options, Index(500), {}, std::nullopt);
+    shelf.writer = [&](const auto& result, auto& out) { return catch_up.on_disk(result, out); };
+    ArchiveReply begun = answer(first.shelf, *catch_up.question(), 1);
+    if (!a_block_came) begun.blocks = {Bytes::copy_of("damaged")};
+    EXPECT_EQ(catch_up.take(kOther, begun, shelf.queue), a_block_came);
+    shelf.settle();
+    for (int turn = 0; turn < 100 && catch_up.question() && !catch_up.has_snapshot(); ++turn) {
+      (void)catch_up.take(NodeId(3), answer(next.shelf, *catch_up.question(), 5), shelf.queue);
+      shelf.settle();
+    }
+    EXPECT_TRUE(catch_up.failed()) << a_block_came;
+    EXPECT_TRUE(shelf.disk.image().empty()) << a_block_came;
+  }
+}
+
 // Who is slow to answer has somebody else asked, who saved other states and may lack history. Could its word cost all that has come?
 TEST(CatchUp, OnlyWhoBroughtItCanSayThatItIsGone) {
   Partition leader;
