@@ -4,12 +4,18 @@ A copy is laid out and configured as the tree is, so the compiler's cache alread
 bug nor the lack of assertions changes. That is why no header has a REEL_ASSERT.
 """
 
+import multiprocessing
 import os
+import resource
 import subprocess
+import time
+from concurrent.futures import FIRST_COMPLETED, ProcessPoolExecutor, wait
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 WORK = ROOT / "build" / "planted"
+CLEAN = WORK / "clean"  # the hunters, built without a bug
+COPIES_MAX = 8
 COPIED = (".h", ".cc", ".txt", ".cmake", ".capnp", ".in", ".hex", "CMakePresets.json")
 APPLY = ("git", "apply", "-C1", "--whitespace=nowarn")  # harness/checks/housekeeping.py tries it with every patch
 
@@ -20,6 +26,11 @@ class Failure(Exception):
 
 def run(*command, **settings):
     return subprocess.run([str(part) for part in command], capture_output=True, text=True, errors="replace", **settings)
+
+
+def children_cpu_s():
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return used.ru_utime + used.ru_stime
 
 
 def read_tree():
@@ -94,3 +105,44 @@ class Copy:
             lines = (done.stdout + done.stderr).splitlines()
             errors = [line for line in lines if " error: " in line]  # not the command, which has -Werror
             raise Failure(f"does not build: {errors[0] if errors else done.stderr.strip()[-200:]}")
+
+
+def make_copies(wanted, sources):
+    """At least one, and no more than there are cores. This process goes on in the first one's scratch folder."""
+    contents = read_tree()
+    copies = [Copy(number, contents, sources) for number in range(max(1, min(os.cpu_count() or 1, wanted, COPIES_MAX)))]
+    os.chdir(copies[0].scratch)
+    return copies
+
+
+own_copy = None  # of a process that hunts
+
+
+def take_copy(copies, numbers):
+    global own_copy
+    own_copy = copies[numbers.get()]
+    os.chdir(own_copy.scratch)
+
+
+def work_in_own_copy(work, item):
+    return work(own_copy, item)
+
+
+def in_copies(copies, work, items, deadline):
+    """[work(copy, item)], by a process for each copy, which knows the processor time of its own hunters.
+
+    No item but the first is begun when time.monotonic() is past the deadline.
+    """
+    numbers = multiprocessing.SimpleQueue()
+    for number in range(len(copies)):
+        numbers.put(number)
+    begun = []
+    with ProcessPoolExecutor(len(copies), initializer=take_copy, initargs=(copies, numbers)) as pool:
+        for item in items:  # not all at once: the pool would go on with them after Ctrl-C
+            busy = [each for each in begun if not each.done()]
+            if len(busy) == len(copies):
+                wait(busy, return_when=FIRST_COMPLETED)
+            if begun and time.monotonic() > deadline:
+                break
+            begun.append(pool.submit(work_in_own_copy, work, item))
+    return [each.result() for each in begun]
