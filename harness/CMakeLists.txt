@@ -71,7 +71,7 @@ reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads
           simulation/libraries_test.cc simulation/noticed_test.cc disk/provision_test.cc simulation/shape_test.cc replay/shrink_test.cc
           simulation/simulation_test.cc simulation/situations_test.cc replay/space_time_test.cc replay/time_travel_test.cc
           replay/trace_difference_test.cc replay/other_worlds_test.cc replay/culprit_test.cc
-          simulation/workloads/backup_watch_test.cc LIBS reel_simulation_commands)
+          simulation/workloads/backup_watch_test.cc campaign/search_test.cc LIBS reel_simulation_commands)
 reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)
 reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc BRUTE_FORCE LIBS reel_messages)
 reel_test(harness_new_entries_test backup/new_entries_test.cc LIBS reel_simulation)

@@ -129,7 +129,7 @@ class Campaign {
       }
     }
     const std::uint64_t fresh = report_.add(record);
-    if (options_.strategy == Strategy::novelty) novelty_.learn(record.seed, record.respin, fresh);
+    if (options_.strategy == Strategy::novelty) novelty_.learn(record, fresh);
     if (file_) {
       if (auto added = file_->add(record); !added) broken_ = added.error();
     }

@@ -110,8 +110,7 @@ std::expected<CampaignContent, std::string> read_campaign(std::istream& in, Camp
     const auto record = reader.read(line);
     if (!record) return wrong(number, record.error());
     const std::uint64_t fresh = content.report.add(*record, sources);
-    if (content.head.strategy == Strategy::novelty)
-      content.novelty.learn(record->seed, record->respin, fresh);
+    if (content.head.strategy == Strategy::novelty) content.novelty.learn(*record, fresh);
     ++content.runs;
     content.whole_bytes += line.size() + 1;
   }

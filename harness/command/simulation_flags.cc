@@ -69,11 +69,12 @@ SimulationOptions SimulationFlags::options() const {
 void SeedFlags::add_to(CLI::App& command, const std::string& which_seed) {
   command.add_option("--seed", seed, which_seed);
   command
-      .add_option("--strategy", strategy,
-                  "uniform: seeds in their order; novelty: as many runs, most of shapes that found new "
-                  "situations lately; priorities: seeds in their order, but in half of the runs nodes live "
-                  "behind others, and change places; sites: seeds in their order, with faults where the code "
-                  "seldom is")
+      .add_option(
+          "--strategy", strategy,
+          "uniform: seeds in their order; novelty: as many runs, up to half of shapes that reach rare "
+          "marks or new situations; priorities: seeds in their order, but in half of the runs nodes live "
+          "behind others, and change places; sites: seeds in their order, with faults where the code "
+          "seldom is")
       ->capture_default_str();
   command.add_option("--respin", respin,
                      "with --seed: the cluster of that seed in another world; as novelty names it");
