@@ -184,6 +184,7 @@ def checks(run):
     folder = Path("harness/checks")
     run.stage("the checks themselves", [folder / "checks_test.py"], 60)
     run.stage("mutants", ["fuzz/mutation/mutation_test.py"], 60)
+    run.stage("comparison of strategies", ["fuzz/planted/compare_test.py"], 30)
     run.stage("scripts", ["shellcheck", *SCRIPTS], 60)
     run.stage("housekeeping", [folder / "housekeeping.py"], 30)
     run.stage("format", [folder / "format"], 60)
