@@ -61,4 +61,21 @@ FeedOracle::Finding FeedOracle::passed(Reader reader, TxnId next) {
   return std::nullopt;
 }
 
+FeedOracle::Finding FeedOracle::truncated(Reader reader, TxnId next, std::uint64_t time_min, TxnId begins,
+                                          TxnId low_water) const {
+  if (begins > std::max(low_water, first_)) {
+    return violation("truncated", "reader ", reader, " is told that history begins with transaction ", begins,
+                     ", and the cluster keeps it from ", low_water, " on");
+  }
+  if (begins <= next) {
+    return violation("truncated", "reader ", reader, " is refused transaction ", next,
+                     ", and told that history begins with ", begins);
+  }
+  if (knows(begins - 1) && time_of(begins - 1) < time_min) {
+    return violation("truncated", "reader ", reader, " is told that history begins with transaction ", begins,
+                     ", and has asked for a time behind all that is dropped");
+  }
+  return std::nullopt;
+}
+
 }  // namespace reel::model

@@ -8,6 +8,7 @@
 // Names of what can be violated (stable):
 //   filtered-feed  a reader was not shown a match, or twice, or what does not match, or not what stands in the log; or it
 //                  was told that something was looked at that no node has applied
+//   truncated      a reader was told that history is dropped which the cluster keeps, or which it had not asked for
 //
 // Cost: O(locks) for each transaction and each reader that passes it. Memory: about 60 bytes a transaction, and 16 a lock.
 #pragma once
@@ -55,6 +56,10 @@ class FeedOracle {
   [[nodiscard]] Finding fed(Reader reader, TxnId id, const Shown& transaction);
   // The reader goes on at `next`: there is nothing for it before that.
   [[nodiscard]] Finding passed(Reader reader, TxnId next);
+  // Whoever asked for `next`, or the first one from there on of `time_min` or later, was told that history begins with `begins`;
+  // the cluster has let go of what is before `low_water`. Of any reader or lookup, with a filter or not.
+  [[nodiscard]] Finding truncated(Reader reader, TxnId next, std::uint64_t time_min, TxnId begins,
+                                  TxnId low_water) const;
 
  private:
   struct Progress {

@@ -68,5 +68,17 @@ TEST(FeedOracle, FindsEachKindOfWrong) {
   }));
 }
 
+// A reader could be turned away from what the cluster keeps, or for what it does not want; or the oracle could blame a right refusal.
+TEST(FeedOracle, JudgesWhoIsToldThatHistoryIsDropped) {
+  const FeedOracle oracle = with_log(12);
+  const TxnId low_water(8);
+  EXPECT_FALSE(oracle.truncated(1, TxnId(7), 0, TxnId(8), low_water));
+  EXPECT_FALSE(oracle.truncated(1, TxnId(2), 0, TxnId(5), low_water)) << "a node may know an earlier mark";
+  EXPECT_FALSE(oracle.truncated(1, TxnId(0), 107, TxnId(8), low_water));
+  EXPECT_TRUE(oracle.truncated(1, TxnId(7), 0, TxnId(9), low_water));
+  EXPECT_TRUE(oracle.truncated(1, TxnId(8), 0, TxnId(8), low_water));
+  EXPECT_TRUE(oracle.truncated(1, TxnId(0), 108, TxnId(8), low_water));
+}
+
 }  // namespace
 }  // namespace reel::model::feed_oracle_test

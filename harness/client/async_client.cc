@@ -181,8 +181,12 @@ CommittedTransaction shown(GroupId group, const log::Transaction& transaction) {
 }
 
 ViewState shown(GroupId group, const client::ViewState& state) {
-  return {static_cast<ViewState::Status>(state.status), group.value - 1, state.next.value,
-          state.high_water.value, state.why};
+  return {static_cast<ViewState::Status>(state.status),
+          group.value - 1,
+          state.next.value,
+          state.high_water.value,
+          state.why,
+          state.history_begins ? std::optional(state.history_begins->value) : std::nullopt};
 }
 static_assert(static_cast<int>(ViewState::Status::failed) ==
               static_cast<int>(client::ViewState::Status::failed));

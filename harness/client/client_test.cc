@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "harness/real/cluster_directory.h"
+#include "harness/real/insistent_call.h"
 #include "harness/real/real_node.h"
 #include "io/real/disk_test_world.h"
 #include "reel/async_client.h"
@@ -77,6 +78,14 @@ class Server {
     auto connected = Client::connect(options);
     EXPECT_TRUE(connected.has_value()) << connected.error().text;
     return connected ? std::move(*connected) : nullptr;
+  }
+  // As `reel admin retention --before` does.
+  void drop_history(GroupId group, TxnId before) const {
+    real::Loop loop;
+    harness::RealClient client(loop, {config_.listen, config_.token_file});
+    const RetentionCall call{group, HistoryLimits{.age_max = {}, .before = before}};
+    const ClientReply reply = harness::insist(loop, client, call, io::seconds(20), "the limits");
+    EXPECT_TRUE(std::holds_alternative<RetentionResult>(reply));
   }
 
  private:
@@ -288,6 +297,34 @@ bool eventually(const std::function<bool()>& holds) {
     std::this_thread::sleep_for(milliseconds(5));
   }
   return false;
+}
+
+// An application would have to find the number in a sentence; or be told one at which it cannot mount.
+TEST(BlockingClient, AViewOfDroppedHistoryLearnsWhereToMount) {
+  Server own;
+  const auto client = own.client(own.options());
+  Seen seen;
+  ASSERT_TRUE(client->mount(1, seen.mount()).has_value());
+  for (const char* data : {"a", "b", "c"}) ASSERT_TRUE(client->submit(saying(data, 1)).wait().committed());
+  ASSERT_TRUE(client->unmount(1).has_value());
+  own.drop_history(GroupId(2), TxnId(2));
+  std::optional<ViewState> state;
+  ASSERT_TRUE(eventually([&] {  // the files go a little later
+    EXPECT_TRUE(client->mount(1, seen.mount()).has_value());
+    const bool is_served = client->catch_up(1, seconds(20));
+    state = client->view(1);
+    EXPECT_TRUE(client->unmount(1).has_value());
+    return !is_served;
+  }));
+  EXPECT_EQ(state->status, ViewState::Status::failed);
+  ASSERT_TRUE(state->history_begins.has_value()) << state->why;
+  Seen later;
+  Mount rest = later.mount();
+  rest.from = *state->history_begins;
+  ASSERT_TRUE(client->mount(1, rest).has_value());
+  EXPECT_TRUE(client->catch_up(1, seconds(20)));
+  ASSERT_TRUE(client->unmount(1).has_value());
+  EXPECT_EQ(later.data, std::vector<std::string>{"c"});
 }
 
 // Threads that still submit, wait or ask when the client closes could hang for ever.

@@ -8,7 +8,7 @@
 // load.hot_key     appends that all change one key, as of a view that has seen nothing of each other
 // admin.transfer   an order to hand over leadership, to whoever
 // admin.snapshot   a node is told to pack and save all that is committed, however little it is
-// admin.truncate   nearly no history may be kept, for a while, of the partitions whose readers can bear that; or an hour
+// admin.truncate   nearly no history may be kept, for a while, of the partitions whose clients can go on without it; or an hour
 //                  of it for good, which is all unless clocks are wrong
 // admin.pause      a partition is to commit nothing for a moment, as if a backup looked for one
 // node.memory      queues and caches of a process get a few KiB

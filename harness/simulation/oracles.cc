@@ -294,6 +294,10 @@ void Oracles::passed(GroupId group, NodeId reader, TxnId next) {
   take(feeds_of(group).passed(reader.value, next));
 }
 
+void Oracles::truncated(GroupId group, NodeId reader, TxnId next, std::uint64_t time_min, TxnId begins) {
+  take(feeds_of(group).truncated(reader.value, next, time_min, begins, cluster_.low_water(group)));
+}
+
 void Oracles::told_to_wait(NodeId client, NodeId node, io::Instant until) {
   marked_("client.told_to_wait");
   overload_.told_to_wait(client, node, until);

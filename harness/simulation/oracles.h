@@ -74,6 +74,8 @@ class Oracles final : public node::StepObserver {
   void selection_opened(GroupId group, NodeId reader, TxnId from, const model::Wanted& wanted);
   void selected(GroupId group, NodeId reader, const log::Transaction& transaction);
   void passed(GroupId group, NodeId reader, TxnId next);
+  // Of any reader, and of lookups: what it asked for is dropped.
+  void truncated(GroupId group, NodeId reader, TxnId next, std::uint64_t time_min, TxnId begins);
   // Of members of the one reader group (model/reader_group_oracle.h).
   void group_gained(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
   void group_handed(const MemberId& member, GroupId group, Epoch epoch, TxnId id);

@@ -94,6 +94,7 @@ enum class Place : std::uint32_t {
   streams,
   rests,
   view_machines,
+  overtakes_readers,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -454,10 +455,11 @@ ReaderShape draw_reader(Draw& draw, std::uint64_t reader, const SimulationOption
 }
 
 void draw_readers(Draw& draw, const SimulationOptions& options, Shape& shape) {
+  shape.overtakes_readers = draw.dimension(Place::overtakes_readers);
   std::uint64_t count = draw.range(Place::readers, 0, 2);
   if (options.workload == Workload::feed) count += 2;
   if (options.workload == Workload::append || options.workload == Workload::views) count = 0;
-  if (shape.group_retention || shape.backup_generations > 0) count = 0;
+  if ((shape.group_retention && !shape.overtakes_readers) || shape.backup_generations > 0) count = 0;
   for (std::uint64_t reader = 0; reader < count; ++reader) {
     shape.readers.push_back(draw_reader(draw, reader, options, shape));
   }

@@ -138,6 +138,7 @@ struct Shape {
   std::uint32_t group_admin_operations = 0;  // of somebody who describes and removes it
   io::Duration group_patience = io::seconds(1);
   bool group_retention = false;        // the operator limits history: others than the group would lose theirs
+  bool overtakes_readers = false;      // history goes although feeds and views have not read it
   std::uint32_t view_clients = 0;      // that keep views of several partitions
   std::uint32_t view_operations = 0;   // of each
   std::uint32_t view_partitions = 1;   // that each of them mounts

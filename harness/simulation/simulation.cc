@@ -205,15 +205,17 @@ std::optional<std::string> Simulation::retune(NodeId id) {
   return changes;
 }
 
-// Partitions that no client reads from where it likes. What a reader group has not read is kept, once there is such a group.
+// Partitions whose clients can go on without it. What a reader group has not read is kept, once there is such a group.
 std::vector<GroupId> Simulation::spare_histories() const {
   if (shape_.backup_generations > 0) return {GroupId(partitions_)};
   std::vector<GroupId> spare;
   const bool group_is_to_come =
       shape_.group_members > 0 && oracles().reader_group().done_with(GroupId(1)) == TxnId();
-  if (shape_.view_clients > 0 || group_is_to_come) return spare;
+  if ((shape_.view_clients > 0 && !shape_.overtakes_readers) || group_is_to_come) return spare;
   std::set<GroupId> read;
-  for (const auto& reader : reader_memories_) read.insert(reader->group);
+  if (!shape_.overtakes_readers) {
+    for (const auto& reader : reader_memories_) read.insert(reader->group);
+  }
   if (shape_.log_clients > 0) read.insert(LogClientPlan().group);
   if (shape_.lock_clients > 0) read.insert(kLockGroup);
   if (shape_.bank_clients > 0) read.insert(kBankGroup);

@@ -306,11 +306,6 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   // Nothing but its plan breaks anything: no rare branches, no lags.
   bool is_gentle() const { return shape_.rare_seed == 0 && priorities_ == nullptr; }
   bool quiet_ = false;  // nothing breaks in this run
-  struct ReaderMemory {
-    GroupId group;
-    TxnId position;
-    bool takes_part = true;
-  };
   std::vector<std::unique_ptr<ReaderMemory>> reader_memories_;
   std::vector<std::unique_ptr<LogClientMemory>> log_memories_;
   std::vector<std::unique_ptr<LockClientMemory>> lock_memories_;

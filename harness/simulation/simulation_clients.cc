@@ -122,13 +122,14 @@ void Simulation::add_readers() {
           static_cast<std::uint64_t>(shape_.world.wall_epoch_ns + kQuietStart.ns + reader.from_time->ns);
     }
     plan.looks_up = reader.looks_up;
+    plan.rereads = shape_.overtakes_readers;
     plan.reader.seed = world().decisions().bits(key(Drawn::client_seed, id));
     reader_memories_.push_back(
-        std::make_unique<ReaderMemory>(ReaderMemory{plan.reader.group, TxnId(), takes_part(id)}));
-    TxnId& position = reader_memories_.back()->position;
+        std::make_unique<ReaderMemory>(ReaderMemory{plan.reader.group, takes_part(id)}));
+    ReaderMemory& memory = *reader_memories_.back();
     add_client(id, Conduct{.feeds = pace_of(plan.reader)},
-               [this, id, plan, &position](io::Ports& ports) -> std::unique_ptr<io::Host> {
-                 return std::make_unique<FeedProgram>(ports, id, plan, position, oracles());
+               [this, id, plan, &memory](io::Ports& ports) -> std::unique_ptr<io::Host> {
+                 return std::make_unique<FeedProgram>(ports, id, plan, memory, oracles());
                });
   }
 }

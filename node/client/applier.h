@@ -55,6 +55,8 @@ struct ViewState {
   TxnId next;        // the first id that is not applied
   TxnId high_water;  // as far as the feed has told
   std::string why;   // of the last failure; empty while running
+  // It has failed since `next` was dropped from history: a view that is loaded from elsewhere can be mounted from here on, unless more goes meanwhile.
+  std::optional<TxnId> history_begins{};
 };
 
 // When a turn has taken long enough. Whoever applies asks after each transaction; what is not reached comes first in the next

@@ -125,8 +125,9 @@ std::optional<ViewState> Client::view(GroupId partition) const {
 
 ViewState Client::view_of(const Partition& partition) const {
   const Applier& applier = partition.applier;
+  const bool has_failed = applier.status() == ViewStatus::failed;
   return {applier.status(), applier.next(), std::max(applier.next(), partition.reader.high_water()),
-          applier.why()};
+          applier.why(), has_failed ? partition.reader.history_begins() : std::nullopt};
 }
 
 bool Client::resume(GroupId partition, Verdict verdict) {

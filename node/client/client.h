@@ -79,7 +79,7 @@ enum class NotTaken : std::uint8_t {
 
 struct MountOptions : ApplierOptions {
   // The first id that the application has not applied. If that is dropped from history, the view fails at once, and says where
-  // history begins.
+  // history begins (ViewState::history_begins); so does one that retention overtakes later, when it has applied all that had come.
   TxnId from;
   // The view's status has become `stopped` or `failed`.
   std::function<void(GroupId, const ViewState&)> on_stopped{};

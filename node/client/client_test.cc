@@ -272,6 +272,27 @@ TEST(Client, APoisonTransactionStopsItsOwnViewAlone) {
   EXPECT_EQ(bench.events, (Events{"apply 2/0", "apply 1/0", "apply 1/1"}));
 }
 
+// A view that retention overtakes could lose what had come before, ask on for ever, or leave the application to guess where to go on.
+TEST(Client, AViewThatRetentionOvertakesSaysWhereHistoryBegins) {
+  Bench bench;
+  bench.mount();
+  bench.feed(TxnId(0), "poison");
+  CallError dropped;
+  dropped.code = ErrorCode::truncated;
+  dropped.limit = 7;
+  bench.reply(bench.take<FeedCall>(), dropped);
+  EXPECT_EQ(bench.client.view(kFirst)->history_begins, std::nullopt) << "not before all that came is applied";
+  bench.poisonous = false;
+  bench.pass(io::seconds(60));
+  EXPECT_EQ(bench.events, Events{"apply 1/0"});
+  EXPECT_EQ(bench.stopped, std::vector<GroupId>{kFirst});
+  const ViewState view = *bench.client.view(kFirst);
+  EXPECT_EQ(view.status, Status::failed);
+  EXPECT_EQ(view.next, TxnId(1));
+  EXPECT_EQ(view.history_begins, TxnId(7));
+  EXPECT_FALSE(bench.take<FeedCall>().has_value());
+}
+
 // A dead letter would be told as applied, or the submits behind it would wait for it for ever.
 TEST(Client, WhatTheApplicationSkipsCountsAsSeen) {
   Bench bench;

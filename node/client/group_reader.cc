@@ -68,7 +68,7 @@ void GroupReader::pump(const io::Now& now, Calls& out) {
 }
 
 void GroupReader::look_at_failure(Share& share) {
-  if (!share.reader->is_truncated() || (share.doubted && *share.doubted < answered_)) {
+  if (!share.reader->history_begins() || (share.doubted && *share.doubted < answered_)) {
     failure_ = *share.reader->failure();
   } else if (!share.doubted) {
     share.doubted = reports_;

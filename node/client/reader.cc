@@ -100,7 +100,7 @@ bool Reader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& 
       (error->code == ErrorCode::unauthorized || error->code == ErrorCode::no_such_partition ||
        error->code == ErrorCode::no_common_version || error->code == ErrorCode::truncated)) {
     failure_ = error->text;
-    truncated_ = error->code == ErrorCode::truncated;
+    if (error->code == ErrorCode::truncated) history_begins_ = TxnId(error->limit);
     return true;
   }
   const bool overloaded = error != nullptr && error->code == ErrorCode::overloaded;

@@ -96,7 +96,8 @@ class Reader {
   const std::optional<std::string>& failure() const {
     return failure_;
   }  // damage or refusal: nothing more comes
-  bool is_truncated() const { return truncated_; }  // the failure is that history begins behind next()
+  // If the failure is that what comes next was dropped from history: the first id that the node knew to be kept.
+  std::optional<TxnId> history_begins() const { return history_begins_; }
   NodeId target() const { return options_.nodes[target_]; }
   const Repeats& repeats() const { return repeats_; }
 
@@ -152,7 +153,7 @@ class Reader {
   } expected_;
   std::uint32_t failures_ = 0;
   bool answered_ = false;
-  bool truncated_ = false;
+  std::optional<TxnId> history_begins_;
   Repeats repeats_;
   std::optional<std::string> failure_;
 };

@@ -161,12 +161,15 @@ struct ViewState {
   std::uint64_t next = 0;        // the first id that is not applied
   std::uint64_t high_water = 0;  // the first id that is not committed, as far as the feed has told
   std::string why{};             // empty while running
+  // Of a mounted view that has failed since `next` is dropped from history: the first id that was kept then.
+  std::optional<std::uint64_t> history_begins{};
 };
 [[nodiscard]] const char* name_of(ViewState::Status status);
 
 struct Mount {
   // The first id that the view does not hold yet. If the log does not go back so far any more (`reel admin retention`), the view
-  // fails at once, and says where history begins: mount it there, on a copy of a view that holds what was before.
+  // fails at once; and so does one that retention overtakes later. Mount it at ViewState::history_begins or later, on a copy of a
+  // view that holds what was before.
   std::uint64_t from = 0;
   // Applies one transaction to the view, wholly or not at all; one after the other, in order. An error is one sentence; a
   // std::exception counts as one.

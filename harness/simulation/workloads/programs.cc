@@ -138,24 +138,29 @@ void AppendProgram::on_progress() {
   if (appender()->can_submit() && std::exchange(waits_for_room_, false)) think_of_more();
 }
 
-FeedProgram::FeedProgram(io::Ports& ports, NodeId self, const FeedPlan& plan, TxnId& position,
+FeedProgram::FeedProgram(io::Ports& ports, NodeId self, const FeedPlan& plan, ReaderMemory& memory,
                          Oracles& oracles)
     : Driver(ports, *plan.call_codec),
       self_(self),
       plan_(plan),
       group_(plan.reader.group),
-      position_(position),
+      memory_(memory),
       oracles_(oracles) {
-  client::ReaderOptions options = plan.reader;
-  options.from = position;
+  read_from(memory.position);
+}
+
+void FeedProgram::read_from(TxnId from) {
+  client::ReaderOptions options = plan_.reader;
+  options.from = memory_.position = from;
+  if (!readers().empty())
+    std::ranges::rotate(options.nodes, std::ranges::find(options.nodes, readers().front()->target()));
+  readers().clear();
+  repeats_ = {};
   open_reader(options);
-  if (!selects()) {
-    oracles.feed_opened(group_, self, position);
-    return;
-  }
+  if (!selects()) return oracles_.feed_opened(group_, self_, from);
   const FeedFilter& filter = options.filter;
-  oracles.selection_opened(group_, self, position,
-                           {options.from_time, filter.header_mask, filter.header_value, filter.lock});
+  oracles_.selection_opened(group_, self_, from,
+                            {options.from_time, filter.header_mask, filter.header_value, filter.lock});
 }
 
 void FeedProgram::on_transaction(const log::Transaction& transaction) {
@@ -164,7 +169,8 @@ void FeedProgram::on_transaction(const log::Transaction& transaction) {
   } else {
     oracles_.fed(group_, self_, transaction);
   }
-  position_ = transaction.id + 1;
+  memory_.position = transaction.id + 1;
+  has_got_news_ = true;
   if (!plan_.looks_up || transaction.id.value % 16 != 0 || lookup_.value != 0) return;
   digest_ = io::digest64(transaction.record.data);
   looked_up_ = transaction.id;
@@ -175,7 +181,10 @@ void FeedProgram::on_transaction(const log::Transaction& transaction) {
 void FeedProgram::on_other_reply(io::CallId call, const ClientReply* reply) {
   if (call != lookup_) return;
   lookup_ = io::CallId();
-  const auto* result = reply == nullptr ? nullptr : std::get_if<TransactionResult>(reply);
+  if (const auto* error = std::get_if<CallError>(reply);
+      error != nullptr && error->code == ErrorCode::truncated)
+    return oracles_.truncated(group_, self_, looked_up_, 0, TxnId(error->limit));
+  const auto* result = std::get_if<TransactionResult>(reply);
   if (result == nullptr) return;
   if (!result->transaction) {
     if (result->high_water > looked_up_) oracles_.complain("lookup", "a committed transaction was not found");
@@ -191,10 +200,19 @@ void FeedProgram::on_other_reply(io::CallId call, const ClientReply* reply) {
 void FeedProgram::on_progress() {
   const client::Reader& reader = *readers().front();
   repeats_.tell(reader.repeats(), oracles_);
+  if (const std::optional<TxnId> begins = reader.history_begins()) {
+    oracles_.mark("client.feed_is_overtaken");
+    oracles_.truncated(group_, self_, reader.next(), plan_.reader.from_time, *begins);
+    return read_from(*begins);
+  }
   if (reader.failure()) return oracles_.complain("feed", *reader.failure());
-  if (!selects()) return;
-  oracles_.passed(group_, self_, reader.next());
-  position_ = std::max(position_, reader.next());
+  if (selects()) {
+    oracles_.passed(group_, self_, reader.next());
+    memory_.position = std::max(memory_.position, reader.next());
+  }
+  if (!std::exchange(has_got_news_, false) || !plan_.rereads || memory_.position < memory_.rereads_at) return;
+  memory_.rereads_at = TxnId(2 * memory_.position.value);
+  read_from(TxnId());
 }
 
 }  // namespace reel::harness

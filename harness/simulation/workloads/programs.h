@@ -86,17 +86,27 @@ class AppendProgram : public client::Driver {
   RepeatMarks repeats_;
 };
 
+// Survives the reader's crashes.
+struct ReaderMemory {
+  GroupId group;
+  bool takes_part = true;
+  TxnId position{};      // what was taken
+  TxnId rereads_at{32};  // if it does
+};
+
 struct FeedPlan {
   const io::ParcelCodec* call_codec = nullptr;
   client::ReaderOptions reader;
   bool looks_up = false;  // asks for every 16th transaction again, by its id
+  // Begins again at 0 whenever it has come twice as far as the last time: so it reads at the edge at which history goes.
+  bool rereads = false;
 };
 
 // Follows a partition's feed from where it stood, all of it or what a filter lets through, and tells the oracles what it
-// saw.
+// saw. Where history is dropped, it goes on with what is kept.
 class FeedProgram final : public client::Driver {
  public:
-  FeedProgram(io::Ports& ports, NodeId self, const FeedPlan& plan, TxnId& position, Oracles& oracles);
+  FeedProgram(io::Ports& ports, NodeId self, const FeedPlan& plan, ReaderMemory& memory, Oracles& oracles);
   void on_transaction(const log::Transaction& transaction) override;
   void on_progress() override;
   void on_other_reply(io::CallId call, const ClientReply* reply) override;
@@ -104,6 +114,8 @@ class FeedProgram final : public client::Driver {
  private:
   // Gets less than everything.
   bool selects() const { return !plan_.reader.filter.empty() || plan_.reader.from_time > 0; }
+  // In place of the reader that it has, which has no call on its way.
+  void read_from(TxnId from);
 
   NodeId self_;
   FeedPlan plan_;
@@ -111,7 +123,8 @@ class FeedProgram final : public client::Driver {
   io::CallId lookup_;         // 0: none
   TxnId looked_up_;           // what it asks for
   std::uint64_t digest_ = 0;  // of that one's data, as the feed brought it
-  TxnId& position_;           // survives a crash: what was taken
+  ReaderMemory& memory_;
+  bool has_got_news_ = false;  // in this turn
   Oracles& oracles_;
   RepeatMarks repeats_;
 };

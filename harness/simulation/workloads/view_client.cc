@@ -107,6 +107,7 @@ class ViewProgram final : public io::Host {
     std::map<TxnId, std::uint64_t> digests;
     std::set<TxnId> skips;
     bool unmounting = false;
+    std::optional<TxnId> goes_on_at;  // it has failed, since history is dropped
   };
   struct Order {
     GroupId group;
@@ -147,6 +148,8 @@ class ViewProgram final : public io::Host {
   void flush();
   void ask();
   void look_up(GroupId group);
+  // Whether a lookup was refused for that, which is judged.
+  bool is_dropped(GroupId group, TxnId id, const CallError& error);
   void query(GroupId group);
   void resolve_one();
   void remount(GroupId group);
@@ -211,6 +214,7 @@ client::ClientOptions ViewProgram::draw_options() {
 
 void ViewProgram::mount(GroupId group) {
   View& view = views_[group];
+  if (view.goes_on_at) memory_.applied[group] = *std::exchange(view.goes_on_at, std::nullopt);
   const TxnId from = memory_.applied[group];
   view.next = view.told = from;
   view.failures = 0;
@@ -281,6 +285,7 @@ void ViewProgram::pass(GroupId group, const log::Transaction& transaction) {
 std::expected<void, std::string> ViewProgram::apply(GroupId group, const log::Transaction& transaction) {
   View& view = views_[group];
   if (view.unmounting) complain("view-order", "an unmounted view is applied to");
+  if (view.goes_on_at) complain("view-order", "a view that has failed is applied to");
   if (transaction.id != view.next) {
     const bool past = view.failures > 0 && transaction.id > view.next;
     complain(past ? "view-poison" : "view-order", "transaction " + std::to_string(transaction.id.value) +
@@ -328,14 +333,20 @@ Verdict ViewProgram::judge(const client::Poison& poison) {
 }
 
 void ViewProgram::on_stopped(GroupId group, const client::ViewState& state) {
-  if (state.status == client::ViewState::Status::failed) complain("feed", state.why);
-  if (state.next != views_[group].next)
-    complain("view-poison", "a view stopped elsewhere than at its poison");
-  oracles_.mark("client.view_stopped");
+  View& view = views_[group];
+  if (state.next != view.next) complain("view-poison", "a view stopped elsewhere than at its poison");
+  if (state.status != client::ViewState::Status::failed) return oracles_.mark("client.view_stopped");
+  if (!state.history_begins) return complain("feed", state.why);
+  if (view.goes_on_at) complain("view-order", "a view is told twice that it has failed");
+  oracles_.mark("client.view_is_overtaken");
+  oracles_.truncated(group, plan_.self, state.next, 0, *state.history_begins);
+  view.goes_on_at = state.history_begins;
+  if (plan_.canary->is_due()) remount(group);
 }
 
 void ViewProgram::let_stopped_views_go_on() {
   for (auto& [group, view] : views_) {
+    if (view.goes_on_at && !closing_ && choices_.one_in(3)) remount(group);
     const auto state = client_->view(group);
     if (!state || view.unmounting || state->status != client::ViewState::Status::stopped ||
         !choices_.one_in(3))
@@ -553,6 +564,7 @@ void ViewProgram::look_up(GroupId group) {
     ended();
     if (!answer) {
       if (answer.error().code == ErrorCode::malformed) complain("lookup", answer.error().text);
+      static_cast<void>(is_dropped(group, id, answer.error()));
       return;
     }
     oracles_.mark(*answer ? "client.lookup_found" : "client.lookup_absent");
@@ -568,6 +580,13 @@ void ViewProgram::look_up(GroupId group) {
       complain("lookup", "transaction " + std::to_string(id.value) + " is not what the view was given");
     }
   });
+}
+
+bool ViewProgram::is_dropped(GroupId group, TxnId id, const CallError& error) {
+  if (error.code != ErrorCode::truncated) return false;
+  oracles_.mark("client.lookup_dropped");
+  oracles_.truncated(group, plan_.self, id, 0, TxnId(error.limit));
+  return true;
 }
 
 void ViewProgram::query(GroupId group) {
@@ -658,10 +677,13 @@ void ViewProgram::send_canary() {
                                  [this](const auto& answer) { end_canary(answer.has_value()); });
     case CanaryStep::commit: request = "a commit"; return commit_canary(group);
     case CanaryStep::remount: remount(group); return end_canary(true);
-    case CanaryStep::lookup:
+    case CanaryStep::lookup: {
       request = "a lookup";
-      return client_->lookup(group, truth_.acknowledged[group] - 1, kCanaryPatience,
-                             [this](const auto& answer) { end_canary(answer && *answer); });
+      const TxnId id = truth_.acknowledged[group] - 1;
+      return client_->lookup(group, id, kCanaryPatience, [this, group, id](const auto& answer) {
+        end_canary(answer ? answer->has_value() : is_dropped(group, id, answer.error()));
+      });
+    }
   }
 }
 

@@ -3,7 +3,8 @@
 // answers come twice, or as something else, or not at all.
 //
 // What is demanded of the client, besides what the log's and the locks' oracles know, and submit_watch.h:
-//   view-order      a view is applied to in order of id, each transaction once, from where it was mounted
+//   view-order      a view is applied to in order of id, each transaction once, from where it was mounted; one that retention
+//                   overtakes fails once, and is mounted again where history begins
 //   view-poison     nothing is applied past a poison transaction that was not skipped; failures are counted
 //   submit-outcome  each submission ends once, and as it says: what is told as applied is in the view, and is its own
 //   question-deadline   questions, flushes and closing end in time
