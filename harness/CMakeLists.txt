@@ -74,7 +74,7 @@ reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads
           simulation/workloads/backup_watch_test.cc campaign/search_test.cc LIBS reel_simulation_commands)
 reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)
 reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc BRUTE_FORCE LIBS reel_messages)
-reel_test(harness_new_entries_test backup/new_entries_test.cc LIBS reel_simulation)
+reel_test(harness_backup_test backup/new_entries_test.cc backup/partition_copy_test.cc LIBS reel_simulation)
 reel_test(harness_files_test backup/directory_test.cc conformance/files_test.cc LIBS reel_simulation)
 reel_test(simulated_ports_test conformance/disk_conformance_test.cc conformance/port_contract.cc
                                conformance/simulated_ports_test.cc LIBS reel_sim reel_wire)

@@ -1,6 +1,6 @@
 #include "harness/backup/partition_copy.h"
 
-#include "harness/backup/new_entries.h"
+#include "harness/backup/entries.h"
 #include "harness/backup/reader.h"
 #include "harness/process/refusal.h"
 
@@ -70,6 +70,8 @@ void PartitionCopy::fill(const BackupDirectory::Gap& gap) {
   while (writer.end().entry.index < gap.end.entry.index) {
     const auto entry = entries.next();
     if (!entry) break;
+    const bool is_last = writer.end().entry.index + 1 == gap.end.entry.index;
+    if (is_last && !joins(*entry, entries, gap.end)) break;  // before add(), which may write its file
     add(writer, *entry);
   }
   // Burns at the edge of history may be gone, though all transactions are there.
@@ -80,6 +82,16 @@ void PartitionCopy::fill(const BackupDirectory::Gap& gap) {
            "directory");
   }
   finish(writer);
+}
+
+// Burns take no id, and those at the edge of history come or not. So as many entries as a gap had may end at its transaction, and
+// yet reach into the burns behind it, or fall short of its own. What is behind it is read only then: it may be damaged, too.
+bool PartitionCopy::joins(const Bytes& last, NewEntries& rest, const Position& place) const {
+  const auto following = [&] { return entry_near(place, place.entry.index + 1); };
+  const log::EntryHeader header = header_of(last);
+  if (header.transactions == 0 && header.time >= header_of(following()).time) return false;
+  const std::optional<Bytes> burn = rest.next();
+  return !burn || *burn == following();
 }
 
 void PartitionCopy::add(BackupWriter& writer, const Bytes& entry) const {
@@ -93,12 +105,16 @@ void PartitionCopy::finish(BackupWriter& writer) {
 
 std::optional<Bytes> PartitionCopy::entry_before(const Position& place) const {
   if (place == Position{}) return std::nullopt;
+  return entry_near(place, place.entry.index);
+}
+
+Bytes PartitionCopy::entry_near(const Position& place, Index index) const {
   BackupReader reader(backup_, group_, place.next_id == TxnId() ? TxnId() : TxnId(place.next_id.value - 1));
   while (true) {
     const auto entry = reader.next();
     if (!entry) refuse(backup_.files.path_of(entry.error()));
     if (!*entry) NewEntries::refuse_other(group_);
-    if ((*entry)->identity.index == place.entry.index) return (*entry)->payload;
+    if ((*entry)->identity.index == index) return (*entry)->payload;
   }
 }
 

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "harness/backup/directory.h"
+#include "harness/backup/new_entries.h"
 #include "harness/backup/questions.h"
 #include "harness/backup/writer.h"
 #include "harness/process/progress.h"
@@ -36,9 +37,12 @@ class PartitionCopy {
  private:
   void refuse_if_unread() const;
   void fill(const BackupDirectory::Gap& gap);
+  [[nodiscard]] bool joins(const Bytes& last, NewEntries& rest, const segments::Position& place) const;
   void add(BackupWriter& writer, const Bytes& entry) const;
   void finish(BackupWriter& writer);
   [[nodiscard]] std::optional<Bytes> entry_before(const segments::Position& place) const;
+  // The one before `place`, or the one behind it.
+  [[nodiscard]] Bytes entry_near(const segments::Position& place, Index index) const;
 
   BackupQuestions& cluster_;
   const BackupDirectory& backup_;
