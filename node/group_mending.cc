@@ -24,6 +24,16 @@ Index before_damaged_file(const std::vector<segments::Damage>& damages, Index en
   return found == damages.end() ? entry : Index(found->file.index.value - 1);
 }
 
+// Its rest was made anew, and no transaction precedes that (mender.h). Segments without any may precede the file, too.
+bool is_superseded_without_a_mark(const segments::Archive& archive, const segments::FileName& name) {
+  for (std::size_t i = 0;; ++i) {
+    const segments::Summary* next = archive.segment(name.group, i + 1);
+    if (next == nullptr || next->begin.next_id > TxnId()) return false;
+    const segments::Summary& file = *archive.segment(name.group, i);
+    if (file.name() == name) return is_superseded(file, *next, TxnId());
+  }
+}
+
 }  // namespace
 
 // A slice of it, if it is due, and the next question to others.
@@ -248,11 +258,8 @@ const char* Group::why_needless(const segments::Damage& damage, const Context& c
   const TxnId mark = low_water(context.cluster);
   if (mark > TxnId() && written.next_id <= mark) return "group.dropped_damage_goes";
   if (is_empty_and_gone(damage, context)) return "group.empty_damage_goes";
-  // Its rest was made anew, and without a mark there is no retention that would remove it.
-  const segments::Summary* oldest = context.archive.segment(id_, 0);
-  const segments::Summary* next = context.archive.segment(id_, 1);
-  if (next != nullptr && oldest->name() == damage.file && is_superseded(*oldest, *next, TxnId()))
-    return "group.covered_damage_goes";
+  // Without a mark there is no retention that would remove it. Behind other files it leaves a hole, which is treated like any other.
+  if (is_superseded_without_a_mark(context.archive, damage.file)) return "group.covered_damage_goes";
   // A catch-up cuts history where others do, and may have brought all that a broken file held under another name.
   const Index last = damage.last_or(written.entry.index);
   const bool brought =

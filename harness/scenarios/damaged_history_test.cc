@@ -471,6 +471,32 @@ void expect_mending_to_end(Cluster& cluster, Client& client) {
   EXPECT_EQ(cluster.seen("group.mends_a_segment"), begun);
 }
 
+// Seed 75090155. The rest of a damaged segment was made anew, but the old file went only if no other lay in front of it.
+TEST(Scenarios, ASegmentBehindEmptyOnesIsMendedWithoutWhatPrecedesTheFirstTransaction) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 8192});
+    expect_run(cluster, [&](Client& client) {
+      make_segments_without_transactions(cluster, client);
+      ASSERT_TRUE(client.transfer(cluster.follower(1)));
+      client.sleep(io::seconds(2));
+      for (const std::uint32_t node : {2, 3}) cluster.save(node);
+      client.sleep(io::seconds(1));
+      commit_and_save_each(cluster, client, 0, 2);
+      cluster.crash(1);
+      for (const std::uint32_t node : {2, 3}) ruin_a_segment(cluster, node, 2);
+      client.sleep(io::seconds(40));
+      ASSERT_EQ(cluster.seen("group.empty_damage_goes"), 2u);
+      ASSERT_GT(cluster.rot(1, noise(0)), 0u);
+      cluster.restart(1);
+      expect_mending_to_end(cluster, client);
+      EXPECT_EQ(cluster.seen("group.mends_the_rest"), 1u);
+      EXPECT_EQ(cluster.damaged(1), 0u) << cluster.inspect(1);
+      for (const std::uint32_t node : {2, 3}) cluster.crash(node);
+      expect_to_read(client, 0, noise(0));
+    });
+  });
+}
+
 // A damaged segment without a transaction went, and left a hole behind an older one. Nobody had what belonged there.
 TEST(Scenarios, AHoleBeforeTheFirstTransactionIsNotAskedForForEver) {
   for_seeds([](std::uint64_t seed) {
