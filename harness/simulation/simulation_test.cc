@@ -226,19 +226,24 @@ TEST(Simulation, AnAssertionBehindTheProductionAdaptersEndsTheRun) {
   EXPECT_EQ(report.failure->oracle, "assertion");
 }
 
-// An operator's order could drop what a client still reads: then the client would fail, and no node be to blame.
-TEST(Simulation, NoHistoryIsDroppedThatSomebodyReads) {
-  sim::FaultCount orders;
-  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+// An operator's order could drop what a client still reads: then the client would fail, and no node be to blame. Or it could spare
+// the clients that are made to go on, too, and none would ever have to.
+TEST(Simulation, HistoryIsDroppedOnlyUnderReadersThatCanGoOn) {
+  sim::FaultCount sparing;
+  sim::FaultCount overtaking;
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
     SimulationOptions options = seeded(seed, Setting::harsh);
     options.workload = Workload::views;
     options.faults = std::vector{sim::FaultKind::admin_truncate};
+    sim::Decisions decisions(seed);
+    sim::FaultCount& orders = draw_shape(options, decisions).overtakes_readers ? overtaking : sparing;
     const RunReport report = Simulation(options).run();
     EXPECT_EQ(failure_of(report), "");
     orders += report.faults[sim::FaultKind::admin_truncate];
   }
-  EXPECT_EQ(orders.fired, 0u);
-  EXPECT_GT(orders.downgraded, 0u);
+  EXPECT_EQ(sparing.fired, 0u);
+  EXPECT_GT(sparing.downgraded, 0u);
+  EXPECT_GT(overtaking.fired, 0u);
 }
 
 // In unbounded mode only safety is checked: being stuck must not count as a failure there.
