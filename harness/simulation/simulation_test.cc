@@ -235,9 +235,9 @@ TEST(Simulation, HistoryIsDroppedOnlyUnderReadersThatCanGoOn) {
     SimulationOptions options = seeded(seed, Setting::harsh);
     options.workload = Workload::views;
     options.faults = std::vector{sim::FaultKind::admin_truncate};
-    sim::Decisions decisions(seed);
-    sim::FaultCount& orders = draw_shape(options, decisions).overtakes_readers ? overtaking : sparing;
-    const RunReport report = Simulation(options).run();
+    Simulation simulation(options);
+    sim::FaultCount& orders = simulation.shape().overtakes_readers ? overtaking : sparing;
+    const RunReport report = simulation.run();
     EXPECT_EQ(failure_of(report), "");
     orders += report.faults[sim::FaultKind::admin_truncate];
   }
