@@ -32,6 +32,7 @@ std::string_view name_of(Awaited moment) {
     case Awaited::rebalance: return "rebalance";
     case Awaited::transfer: return "transfer";
     case Awaited::recovering: return "recovering";
+    case Awaited::restoring: return "restoring";
   }
   return "?";
 }
@@ -51,6 +52,13 @@ std::optional<Awaited> moment_of(const node::Node& node, const node::Note& note)
     return node.stamp().incarnation.value > 1 ? std::optional(Awaited::recovering) : std::nullopt;
   }
   return std::nullopt;
+}
+
+std::optional<Awaited> moment_of(const node::Event& event) {
+  const auto* request = std::get_if<node::Request>(&event);
+  const bool restores = request != nullptr && request->body.is<ClientCall>() &&
+                        std::holds_alternative<RestoreCall>(request->body.get<ClientCall>());
+  return restores ? std::optional(Awaited::restoring) : std::nullopt;
 }
 
 std::vector<std::uint32_t> moment_skips_max() { return {16, 64, 1024, 8, 8, 32, 4, 8}; }

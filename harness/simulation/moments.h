@@ -21,14 +21,16 @@ enum class Awaited : std::uint32_t {
   rebalance,           // the cluster's partition applies something: members come and go, shares move
   transfer,            // leadership is on its way to another node
   recovering,          // a node has read its disk, and serves nothing yet
+  restoring,           // entries of a backup have come to a node
 };
-inline constexpr std::uint32_t kMoments = 8;
+inline constexpr std::uint32_t kMoments = 9;
 
 [[nodiscard]] constexpr std::uint32_t number_of(Awaited moment) { return static_cast<std::uint32_t>(moment); }
 [[nodiscard]] std::string_view name_of(Awaited moment);
 // What a note of this node tells; called with the node as it is after the step.
 [[nodiscard]] std::optional<Awaited> moment_of(const node::Node& node, const node::Note& note);
-// How many of each a plan may let pass (sim::PlanOptions): about as many as a run has.
+[[nodiscard]] std::optional<Awaited> moment_of(const node::Event& event);
+// How many of each a plan may let pass (sim::PlanOptions): about as many as a run has. Without `restoring`, which few runs have.
 [[nodiscard]] std::vector<std::uint32_t> moment_skips_max();
 
 }  // namespace reel::harness

@@ -95,6 +95,8 @@ enum class Place : std::uint32_t {
   rests,
   view_machines,
   overtakes_readers,
+  strikes_restores = 128,  // behind those of Simulation::Drawn
+  backup_machines,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -427,6 +429,8 @@ void draw_backups(Draw& draw, const SimulationOptions& options, Shape& shape) {
   if (options.workload != Workload::backups) return;
   shape.backup_generations = static_cast<std::uint32_t>(draw.range(Place::backup_generations, 1, 2));
   shape.backup_runs = static_cast<std::uint32_t>(draw.range(Place::backup_runs, 1, 8));
+  shape.strikes_restores = draw.dimension(Place::strikes_restores);
+  shape.machines = draw.permille(Place::backup_machines, 300);
   shape.node.group.compactor.segment_bytes = draw.log_range(Place::backup_segment, 1u << 9, 1u << 14);
   shape.node.group.compactor.growth_per_snapshot = 1;
 }

@@ -149,6 +149,7 @@ struct Shape {
   std::uint32_t query_operations = 0;  // of each
   std::uint32_t backup_generations = 0;      // of logs that are restored from the one before; 0: no backups
   std::uint32_t backup_runs = 0;             // before each restore
+  bool strikes_restores = false;             // the storm waits for the first one
   bool lock_looks = false;                   // they ask what became of a request before they resolve it
   bool rests = false;                        // it has a third phase
   bool can_rest = false;                     // it has one after a node has lost much content

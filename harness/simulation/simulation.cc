@@ -266,8 +266,24 @@ sim::FaultPlan Simulation::draw_plan() {
     plan.intensity = 2;
   }
   sim::FaultPlan drawn = sim::FaultPlan::draw(world().decisions(), plan);
+  if (shape_.strikes_restores) hold_back_for_a_restore(drawn);
   quiet_ = drawn.programs.empty() && is_gentle();
   return drawn;
+}
+
+// In a storm a backup seldom comes to its end, and the restore behind it meets a cluster that has healed. So this storm begins with the
+// restore, each program at a call of its own. What a crash does to a disk, and the image of a disk that is to forget, cannot wait.
+void Simulation::hold_back_for_a_restore(sim::FaultPlan& plan) {
+  constexpr std::uint64_t kCallsMax = 32;  // about as many as a partition takes
+  for (sim::FaultProgram& program : plan.programs) {
+    const bool can_wait = !sim::is_of_a_crash(program.kind) && !sim::makes_forget(program.kind);
+    if (!can_wait || program.sites != sim::Sites::none) continue;
+    program.end = io::Instant{kQuietStart.ns} + (program.end - program.start);
+    program.start = io::Instant{kQuietStart.ns};
+    program.moment = number_of(Awaited::restoring);
+    program.skip = static_cast<std::uint32_t>(
+        world().decisions().below(key(Drawn::restore_calls, NodeId(), program.id), kCallsMax));
+  }
 }
 
 bool Simulation::nobody_needs_the_memory_of(NodeId node) const {
@@ -302,6 +318,7 @@ void Simulation::on_firing(sim::FaultKind kind, std::uint32_t machine) {
 
 void Simulation::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
                          const node::Effects& effects) {
+  if (const auto moment = moment_of(event)) faults_->moment(number_of(*moment), node.stamp().node);
   for (const node::Note& note : effects.notes) {
     const auto moment = moment_of(node, note);
     if (moment) faults_->moment(number_of(*moment), node.stamp().node);

@@ -126,7 +126,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
     new_disk,
     keeps_an_hour,
     last_limit,
-    early_limit
+    early_limit,
+    restore_calls
   };
   static sim::ChoiceKey key(Drawn place, NodeId node, std::uint64_t counter = 0) {
     return {sim::Choice::harness, static_cast<std::uint32_t>(place), static_cast<std::uint32_t>(node.value),
@@ -201,6 +202,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   // No fault has to be behind this mark: what the run itself does on purpose reaches it.
   bool is_deliberate(std::string_view mark) const;
   sim::FaultPlan draw_plan();
+  void hold_back_for_a_restore(sim::FaultPlan& plan);
 
   // simulation_liveness.cc
   struct Laggard {

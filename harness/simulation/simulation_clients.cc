@@ -364,6 +364,7 @@ void Simulation::add_backup_client() {
   plan.nodes = nodes_from_anywhere(plan.self);
   plan.generations = shape_.backup_generations;
   plan.runs = shape_.backup_runs;
+  plan.machines = shape_.machines;
   const std::uint32_t steps = backup_steps(plan.generations, plan.runs);
   plan.think_mean = shape_.storm / (2 * std::int64_t{steps});
   plan.is_allowed = [this](sim::FaultKind kind) {

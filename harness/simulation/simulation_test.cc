@@ -330,6 +330,49 @@ TEST(Simulation, ViewsMeetWhatTheyArePromisedToSurvive) {
   }
 }
 
+// When nodes died, against the calls of restores.
+struct RestoreWatch final : node::StepObserver, sim::Observer {
+  void on_step(const node::Node& node, const io::Now&, const node::Event& event,
+               const node::Effects&) override {
+    if (moment_of(event) == Awaited::restoring) asked = node.stamp().node;
+  }
+  void on_event(const sim::EventRecord& record) override {
+    if (asked) called_at[*std::exchange(asked, std::nullopt)] = record.time;
+    if (record.kind != sim::EventKind::crash) return;
+    crashed_before = crashed_before || called_at.empty();
+    const auto call = called_at.find(record.machine);
+    if (call != called_at.end() && record.time - call->second < io::milliseconds(100))
+      crashed_at_a_call = true;
+  }
+
+  std::optional<NodeId> asked;  // in this event
+  std::map<NodeId, io::Instant> called_at;
+  bool crashed_before = false;
+  bool crashed_at_a_call = false;
+};
+
+// Behind a backup that the storm has held up, restores would meet nothing but a healed cluster.
+TEST(Simulation, AStormThatWaitsForARestoreBreaksIntoIt) {
+  std::uint64_t waiting = 0;
+  std::uint64_t struck = 0;
+  for (std::uint64_t seed = 1; seed <= 16; ++seed) {
+    SimulationOptions options = seeded(seed, Setting::harsh);
+    options.workload = Workload::backups;
+    options.faults = std::vector{sim::FaultKind::node_crash};
+    Simulation simulation(options);
+    if (!simulation.shape().strikes_restores) continue;
+    RestoreWatch watch;
+    simulation.add_step_observer(&watch);
+    simulation.world().add_observer(&watch);
+    EXPECT_EQ(failure_of(simulation.run()), "") << "seed " << seed;
+    simulation.world().remove_observer(&watch);
+    EXPECT_FALSE(watch.crashed_before) << "seed " << seed;
+    ++waiting;
+    struck += watch.crashed_at_a_call ? 1 : 0;
+  }
+  EXPECT_GT(2 * struck, waiting);
+}
+
 // A replay that does not notice a difference proves nothing; one that always finds one is useless.
 TEST(Simulation, AReplayStopsAtTheFirstDifference) {
   Recorded recorded = record(seeded(4), {{"journal.found"}});

@@ -181,13 +181,27 @@ class BackupClient final : public BlockingCalls {
   void restore(BackupQuestions& cluster, GroupId original, GroupId target) {
     const auto backup = open_for_restoring(store().files(), false, show_nothing);
     if (!backup) refuse(backup.error());
-    const TxnId until = memory_.restored[original] = ends_of(*backup, false).at(original);
+    const TxnId until = ends_of(*backup, false).at(original);
+    const bool lacks_beginning = backup->promised(original).value().first > TxnId();
     PartitionRestore::Source source = source_of(*backup, original, until, show_nothing);
     source.call_bytes = some_bytes();
-    PartitionRestore(cluster, target, std::move(source)).run();
+    PartitionRestore restoring(cluster, target, std::move(source));
+    if (plan_.machines && lacks_beginning) return restore_in_vain(restoring, target);
+    restoring.run();
+    memory_.restored[original] = until;
     judge(oracles_.backups().restored(target, restored_entries(*backup, original)));
-    oracles_.mark(backup->promised(original).value().first > TxnId() ? "client.restored_without_beginning"
-                                                                     : "client.restored");
+    oracles_.mark(lacks_beginning ? "client.restored_without_beginning" : "client.restored");
+  }
+
+  void restore_in_vain(PartitionRestore& restoring, GroupId target) {
+    try {
+      restoring.run();
+      oracles_.complain("restore", "a partition with a state machine takes a log without its beginning");
+    } catch (const CommandError& error) {
+      if (!error.text.contains("has a state machine")) throw;
+      judge(oracles_.backups().restored(target, {}));
+      oracles_.mark("client.restore_refused_by_a_machine");
+    }
   }
 
   // What the logs that this one comes from have committed, dropped or not. Each session was drawn as late as it can have been.
@@ -196,6 +210,10 @@ class BackupClient final : public BlockingCalls {
     std::map<SessionId, Index> opened;
     for (GroupId group = last_group(); group > target; group = GroupId(group.value - 1)) {
       if ((group.value - target.value) % kCopiedPartitions != 0) continue;
+      if (!memory_.restored.contains(group)) {
+        requests.clear();
+        continue;
+      }
       for (const auto& applied : oracles_.backups().log(group)) {
         if (applied.next > memory_.restored.at(group)) break;
         const log::EntryView entry = log::parse_entry(applied.payload.span()).value();

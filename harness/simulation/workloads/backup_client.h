@@ -5,6 +5,7 @@
 // Others write to the last two partitions. Each generation lies two below the one before, so the last has the cluster's own.
 // Whatever a fault interrupts is begun again, as one would with the commands. A refusal needs a reason (oracle `client-refused`):
 // a fault, damage that nobody has seen to, or retention; and what it advises must help.
+// A partition with a state machine must refuse a log without its beginning, and stay empty.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +29,7 @@ struct BackupMemory {
   BackupMemory();
   ~BackupMemory();
   std::unique_ptr<BackupStore> store;  // of this generation
-  std::map<GroupId, TxnId> restored;   // of each original: up to where
+  std::map<GroupId, TxnId> restored;   // of each original that was: up to where
   std::uint32_t steps = 0;             // that are done
   std::uint64_t draws = 0;
 };
@@ -38,6 +39,7 @@ struct BackupPlan {
   NodeId self;
   std::uint32_t generations = 1;
   std::uint32_t runs = 1;  // of the backup, in each
+  bool machines = false;   // partitions have state machines
   io::Duration think_mean;
   std::function<bool(sim::FaultKind)> is_allowed;  // now, for its files
 };
