@@ -39,6 +39,7 @@ constexpr std::uint64_t kFeedAnswerBytes = 8u << 10;
 
 void Group::on_feed(io::CallId call, const FeedCall& feed, Context& context) {
   if (feeds_.size() + lookups_.size() >= options_.feeds_waiting_max) {
+    note(NoteMark{"group.no_room_for_a_reader"}, context);
     return refuse_overloaded(call, kReadAgain, context);
   }
   const bool selects = feed.from_time != 0 || !feed.filter.empty();
@@ -235,6 +236,7 @@ bool Group::answer_selected(const WaitingFeed& waiting, log::Selection& selectio
 
 void Group::on_lookup(io::CallId call, const TransactionCall& wanted, Context& context) {
   if (feeds_.size() + lookups_.size() >= options_.feeds_waiting_max) {
+    note(NoteMark{"group.no_room_for_a_reader"}, context);
     return refuse_overloaded(call, kReadAgain, context);
   }
   const WaitingLookup waiting{call, wanted.id, context.now.monotonic};

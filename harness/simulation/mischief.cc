@@ -82,6 +82,10 @@ bool ClusterMischief::strike(const sim::FaultProgram& program, io::NodeId node, 
   switch (program.kind) {
     case sim::FaultKind::client_garbage: garbage(node, draw); return true;
     case sim::FaultKind::load_burst:
+      if (options_.reads && io::keyed_hash(draw, {}) % 2 == 0) {
+        crowd_of_readers(group, program.count, draw);
+        return true;
+      }
       if (options_.writes) crowd(node, program.count, kBurstBytes, draw, false);
       return options_.writes;
     case sim::FaultKind::load_hot_key:
@@ -187,6 +191,30 @@ void ClusterMischief::crowd(io::NodeId node, std::uint32_t calls, std::uint32_t 
     const AppendCall one = append(draw + i, bytes, locked);
     for (const io::NodeId to : world_.machines(sim::MachineRole::node)) {
       if (everywhere || to == node) call(options_.self, to, one);
+    }
+  }
+}
+
+// To each node. Feeds wait for the next entry, which wakes all of them at once, or for one that never comes; among them are lookups of
+// any age. Or all want a linearizable answer.
+void ClusterMischief::crowd_of_readers(GroupId group, std::uint32_t calls, std::uint64_t draw) {
+  constexpr std::uint32_t kCreditBytes = 4096;
+  constexpr std::uint64_t kNeverThere = std::uint64_t{1} << 40;
+  const std::uint64_t kind = io::keyed_hash(draw, {1}) % 3;
+  for (const io::NodeId to : world_.machines(sim::MachineRole::node)) {
+    const node::Driver* const driver = driver_(to);
+    const node::Group* const there = driver == nullptr ? nullptr : driver->node().group(group);
+    const TxnId end = there == nullptr ? TxnId() : there->state().next_id();
+    for (std::uint32_t i = 0; i < calls; ++i) {
+      if (kind == 0) {
+        call(options_.self, to, HighWaterCall{group, true});
+      } else if (i % 8 == 7) {
+        call(options_.self, to,
+             TransactionCall{group, TxnId(io::keyed_hash(draw, {2, i}) % (end.value + 1))});
+      } else {
+        call(options_.self, to,
+             FeedCall{group, kind == 1 ? end : end + kNeverThere, kCreditBytes, io::seconds(1)});
+      }
     }
   }
 }

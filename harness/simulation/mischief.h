@@ -4,7 +4,7 @@
 //
 // client.garbage   calls that are malformed, above a limit, of a session's future, without rights, about nothing, or with numbers
 //                  at the ends of their range
-// load.burst       many appends at one instant
+// load.burst       many appends at one instant; or, where that is asked for, many readers of one partition
 // load.hot_key     appends that all change one key, as of a view that has seen nothing of each other
 // admin.transfer   an order to hand over leadership, to whoever
 // admin.snapshot   a node is told to pack and save all that is committed, however little it is
@@ -35,6 +35,7 @@ struct MischiefOptions {
   io::NodeId powerless;          // another, which may only read
   std::uint32_t partitions = 1;  // of the cluster
   bool writes = true;            // to partition 1; false where its readers know every writer
+  bool reads = false;            // every other burst is one of readers
   std::uint32_t call_bytes_max = kAppendCallBytesMax;  // nodes refuse more (GroupOptions)
   // Partitions whose history nobody needs now. Not given: there are none.
   std::function<std::vector<GroupId>()> spare_histories{};
@@ -72,6 +73,7 @@ class ClusterMischief final : public sim::Mischief {
   bool truncate(io::Duration length);
   void limit_history(const std::vector<GroupId>& groups, const HistoryLimits& limits);
   void crowd(io::NodeId node, std::uint32_t calls, std::uint32_t bytes, std::uint64_t draw, bool locked);
+  void crowd_of_readers(GroupId group, std::uint32_t calls, std::uint64_t draw);
   AppendCall append(std::uint64_t draw, std::uint32_t bytes, bool locked);
   ClientCall extreme(std::uint64_t draw);
 

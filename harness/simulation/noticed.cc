@@ -192,6 +192,7 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::client_garbage, "node.refused_call", kNamesItsCause},
     {FaultKind::client_garbage, "group.refused_call", kNamesItsCause},
     {FaultKind::load_burst, "group.flooded_by_a_session", kNamesItsCause},
+    {FaultKind::load_burst, "group.no_room_for_a_reader"},
     {FaultKind::load_hot_key, "group.conflict"},
     {FaultKind::load_hot_key, "group.conflict_in_flight"},
     {FaultKind::admin_transfer, "group.transfer_ordered", kNamesItsCause},

@@ -22,6 +22,12 @@ const node::Group* group_read_by(const node::Node& node, const io::Parcel& body)
   return lookup == nullptr ? nullptr : node.group(lookup->group);
 }
 
+GroupId confirmer_of(const node::Node& node, const io::Parcel& body) {
+  if (call_in<HighWaterCall>(body) == nullptr && call_in<QueryCall>(body) == nullptr) return {};
+  const GroupId group = *group_of(body.get<ClientCall>());
+  return node.group(group) == nullptr ? GroupId() : group;
+}
+
 // Then it is decided, and answered, whether or not anybody waits.
 bool joins_a_queue(const node::Node& node, const io::Parcel& body) {
   const bool writes = call_in<AppendCall>(body) != nullptr || call_in<ResolveCall>(body) != nullptr;
@@ -113,6 +119,7 @@ ServiceWatch::Finding ServiceWatch::on_step(const node::Node& node, const io::No
     const auto call = life.open.extract(reply.call);
     if (!call) return model::violation("call-answer", "call ", reply.call, " is answered, and is not open");
     if (Finding wrong = check_answer(node, call.mapped(), reply.body, now.monotonic)) return wrong;
+    if (Finding wrong = check_sent_away(node, life, call.mapped(), reply.body)) return wrong;
   }
   // Calls and cancellations are looked at in the step that follows them.
   if (++life.steps < kStepsPerAudit || effects.wake_at.value_or(now.monotonic) <= now.monotonic)
@@ -121,6 +128,7 @@ ServiceWatch::Finding ServiceWatch::on_step(const node::Node& node, const io::No
   for (const io::CallId call : life.cancelled) life.open.erase(call);
   life.cancelled.clear();
   if (Finding wrong = check_footprints(node, life.open.size(), life.bodies_read)) return wrong;
+  if (Finding wrong = check_rooms(node, life)) return wrong;
   for (const node::Note& note : effects.notes) {
     const auto* appended = std::get_if<node::NoteAppended>(&note);
     if (appended == nullptr || !std::holds_alternative<node::ReceivedParcel>(event)) continue;
@@ -140,7 +148,7 @@ void ServiceWatch::on_event(Life& life, const node::Node& node, io::Instant now,
     const node::Group* group = group_read_by(node, request->body);
     life.open[request->call] = {request->body, now,
                                 group == nullptr ? std::nullopt : std::optional(group->state().next_id()),
-                                joins_a_queue(node, request->body)};
+                                joins_a_queue(node, request->body), confirmer_of(node, request->body)};
   } else if (const auto* cancelled = std::get_if<node::Cancelled>(&event)) {
     const auto call = life.open.find(cancelled->call);
     if (call != life.open.end() && !call->second.outlives_its_caller) life.cancelled.push_back(call->first);
@@ -170,6 +178,35 @@ ServiceWatch::Finding ServiceWatch::check_answer(const node::Node& node, const C
   }
   return fed == nullptr ? std::nullopt
                         : check_feed(node, *call_in<FeedCall>(call.body), *fed, now - call.asked_at);
+}
+
+ServiceWatch::Finding ServiceWatch::check_rooms(const node::Node& node, const Life& life) {
+  const node::GroupOptions& limits = node.options().group;
+  if (life.open.size() <= std::min(limits.feeds_waiting_max, limits.reads_waiting_max)) return std::nullopt;
+  std::map<GroupId, std::uint32_t> feeds, reads;
+  for (const auto& [id, call] : life.open) {
+    if (call.high_water && ++feeds[group_read_by(node, call.body)->id()] > limits.feeds_waiting_max)
+      return model::violation("footprint", "a node holds more feeds and lookups than ",
+                              limits.feeds_waiting_max);
+    if (call.confirmed_by != GroupId() && ++reads[call.confirmed_by] > limits.reads_waiting_max)
+      return model::violation("footprint", "a node holds more linearizable reads than ",
+                              limits.reads_waiting_max);
+  }
+  return std::nullopt;
+}
+
+// Those that were cancelled since the last audit may count still.
+ServiceWatch::Finding ServiceWatch::check_sent_away(const node::Node& node, const Life& life,
+                                                    const Call& call, const ClientReply& reply) {
+  const auto* error = std::get_if<CallError>(&reply);
+  if (!call.high_water || error == nullptr || error->code != ErrorCode::overloaded) return std::nullopt;
+  const node::Group* group = group_read_by(node, call.body);
+  const auto others = std::ranges::count_if(life.open, [&](const auto& other) {
+    return other.second.high_water && group_read_by(node, other.second.body) == group;
+  });
+  if (others >= node.options().group.feeds_waiting_max) return std::nullopt;
+  return model::violation("call-answer", "a reader of group ", group->id(),
+                          " is sent away although there is room");
 }
 
 ServiceWatch::Finding ServiceWatch::check_idle(const node::Node& node, const Call& call, io::Instant now) {

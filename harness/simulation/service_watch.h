@@ -5,10 +5,13 @@
 //   call-overdue  it holds a call that only a leader can go on with, and does not lead; or it has nothing to do, and holds a lookup, or a
 //                 feed whose time is up or whose transactions are there; the repair of a body may take two election timeouts
 //   call-answer   a second answer; an append above the limits that is not refused; an error without its advice; a feed that ends early and
-//                 empty, or exceeds its credit; a high-water mark that was not the node's while it had the call
-//   footprint     it keeps calls that are over, sessions or locks of what is applied, or more bodies than its caches may hold
+//                 empty, or exceeds its credit; a high-water mark that was not the node's while it had the call; a reader that is sent
+//                 away although there is room
+//   footprint     it keeps calls that are over, sessions or locks of what is applied, more bodies than its caches may hold, or more
+//                 readers than may wait
 //
-// Cost: O(log open calls) for a call and its answer; every kStepsPerAudit steps of a node O(partitions + open calls).
+// Cost: O(log open calls) for a call and its answer; every kStepsPerAudit steps of a node O(partitions + open calls), and so much
+// for a reader that is sent away.
 #pragma once
 
 #include <cstdint>
@@ -37,6 +40,8 @@ class ServiceWatch {
     io::Instant asked_at;
     std::optional<TxnId> high_water;  // of the partition that it reads, then; none: there was none
     bool outlives_its_caller = false;
+    GroupId
+        confirmed_by{};  // the partition whose majority a linearizable read waits for; 0: none that was here
   };
   struct Life {
     std::map<io::CallId, Call> open;
@@ -51,6 +56,9 @@ class ServiceWatch {
   static void on_event(Life& life, const node::Node& node, io::Instant now, const node::Event& event);
   static Finding check_answer(const node::Node& node, const Call& call, const ClientReply& reply,
                               io::Instant now);
+  static Finding check_rooms(const node::Node& node, const Life& life);
+  static Finding check_sent_away(const node::Node& node, const Life& life, const Call& call,
+                                 const ClientReply& reply);
   static Finding check_idle(const node::Node& node, const Call& call, io::Instant now);
 
   std::vector<Life> lives_;  // by node

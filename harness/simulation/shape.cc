@@ -97,6 +97,7 @@ enum class Place : std::uint32_t {
   overtakes_readers,
   strikes_restores = 128,  // behind those of Simulation::Drawn
   backup_machines,
+  crowds_readers,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -469,6 +470,18 @@ void draw_readers(Draw& draw, const SimulationOptions& options, Shape& shape) {
   }
 }
 
+// Where most clients read. A burst has fewer calls than a node takes by default.
+void draw_crowds(Draw& draw, const SimulationOptions& options, Shape& shape) {
+  using enum Workload;
+  constexpr std::uint32_t kRoomMax = 32;
+  if (std::ranges::count(std::array{feed, groups, views, machines}, options.workload) == 0) return;
+  shape.crowds_readers = draw.dimension(Place::crowds_readers);
+  if (!shape.crowds_readers) return;
+  node::GroupOptions& group = shape.node.group;
+  group.feeds_waiting_max = std::min(group.feeds_waiting_max, kRoomMax);
+  group.reads_waiting_max = std::min(group.reads_waiting_max, kRoomMax);
+}
+
 // Of what greedy clients get committed beside other workloads, on all disks together: those are memory, some 400 bytes a copy.
 constexpr std::uint64_t kGreedyCopiesMax = 25'000;
 
@@ -612,6 +625,7 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   draw_backups(draw, options, shape);
   shape.storm = io::seconds(static_cast<std::int64_t>(draw.range(Place::storm, 6, 12) * options.scale));
   draw_readers(draw, options, shape);
+  draw_crowds(draw, options, shape);
   shape.world.seed = options.seed;
   sim::NetworkOptions& network = shape.world.network;
   if (draw.dimension(Place::net_base)) {

@@ -139,6 +139,7 @@ struct Shape {
   io::Duration group_patience = io::seconds(1);
   bool group_retention = false;        // the operator limits history: others than the group would lose theirs
   bool overtakes_readers = false;      // history goes although feeds and views have not read it
+  bool crowds_readers = false;         // bursts of load take the room that they wait in
   std::uint32_t view_clients = 0;      // that keep views of several partitions
   std::uint32_t view_operations = 0;   // of each
   std::uint32_t view_partitions = 1;   // that each of them mounts

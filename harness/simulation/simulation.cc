@@ -186,6 +186,7 @@ void Simulation::add_mischief() {
   options.powerless = options.self + 1;
   options.partitions = partitions_;
   options.writes = shape_.view_clients == 0 && shape_.backup_generations == 0;
+  options.reads = shape_.crowds_readers;
   options.call_bytes_max = shape_.node.group.call_bytes_max;
   options.spare_histories = [this] { return spare_histories(); };
   options.keeps_an_hour = world().decisions().one_in(key(Drawn::keeps_an_hour, NodeId()), 4);

@@ -373,6 +373,21 @@ TEST(Simulation, AStormThatWaitsForARestoreBreaksIntoIt) {
   EXPECT_GT(2 * struck, waiting);
 }
 
+// No workload has as many readers as a node takes: the limit, and what a reader does at it, would never be tried.
+TEST(Simulation, ACrowdLeavesReadersNoRoom) {
+  std::uint64_t crowded = 0;
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    SimulationOptions options = seeded(seed, Setting::harsh);
+    options.workload = Workload::feed;
+    options.faults = std::vector{sim::FaultKind::load_burst};
+    Simulation simulation(options);
+    const RunReport report = simulation.run();
+    EXPECT_EQ(failure_of(report), "") << "seed " << seed;
+    if (simulation.shape().crowds_readers) crowded += report.marks.count("group.no_room_for_a_reader");
+  }
+  EXPECT_GT(crowded, 0u);
+}
+
 // A replay that does not notice a difference proves nothing; one that always finds one is useless.
 TEST(Simulation, AReplayStopsAtTheFirstDifference) {
   Recorded recorded = record(seeded(4), {{"journal.found"}});
