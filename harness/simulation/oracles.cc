@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "harness/simulation/moments.h"
 #include "harness/simulation/workloads/bank_operation.h"
 #include "node/log/record.h"
 
@@ -103,9 +104,8 @@ void Oracles::on_event(const node::Node& node, const io::Now& now, const node::E
   times_.read_clocks(node.stamp().node, now);
   if (const auto* received = std::get_if<node::ReceivedParcel>(&event)) {
     if (node.ready() && received->parcel.is<PeerBatch>()) times_.heard(node.stamp().node, received->from);
-  } else if (const auto* request = std::get_if<node::Request>(&event)) {
-    const io::Parcel& call = request->body;
-    if (call.is<ClientCall>() && std::holds_alternative<RestoreCall>(call.get<ClientCall>())) excuse_times();
+  } else if (moment_of(event) == Awaited::restoring) {
+    excuse_times();
   }
 }
 

@@ -19,6 +19,14 @@ SimulationOptions seeded(std::uint64_t seed, Setting setting = Setting::normal) 
   return options;
 }
 
+// Harshly, and by no other kind.
+SimulationOptions struck_by(std::uint64_t seed, Workload workload, sim::FaultKind kind) {
+  SimulationOptions options = seeded(seed, Setting::harsh);
+  options.workload = workload;
+  options.faults = std::vector{kind};
+  return options;
+}
+
 std::string failure_of(const RunReport& report) {
   return report.failure ? report.failure->oracle + ": " + report.failure->text : "";
 }
@@ -232,10 +240,7 @@ TEST(Simulation, HistoryIsDroppedOnlyUnderReadersThatCanGoOn) {
   sim::FaultCount sparing;
   sim::FaultCount overtaking;
   for (std::uint64_t seed = 1; seed <= 12; ++seed) {
-    SimulationOptions options = seeded(seed, Setting::harsh);
-    options.workload = Workload::views;
-    options.faults = std::vector{sim::FaultKind::admin_truncate};
-    Simulation simulation(options);
+    Simulation simulation(struck_by(seed, Workload::views, sim::FaultKind::admin_truncate));
     sim::FaultCount& orders = simulation.shape().overtakes_readers ? overtaking : sparing;
     const RunReport report = simulation.run();
     EXPECT_EQ(failure_of(report), "");
@@ -356,10 +361,7 @@ TEST(Simulation, AStormThatWaitsForARestoreBreaksIntoIt) {
   std::uint64_t waiting = 0;
   std::uint64_t struck = 0;
   for (std::uint64_t seed = 1; seed <= 16; ++seed) {
-    SimulationOptions options = seeded(seed, Setting::harsh);
-    options.workload = Workload::backups;
-    options.faults = std::vector{sim::FaultKind::node_crash};
-    Simulation simulation(options);
+    Simulation simulation(struck_by(seed, Workload::backups, sim::FaultKind::node_crash));
     if (!simulation.shape().strikes_restores) continue;
     RestoreWatch watch;
     simulation.add_step_observer(&watch);
@@ -377,10 +379,7 @@ TEST(Simulation, AStormThatWaitsForARestoreBreaksIntoIt) {
 TEST(Simulation, ACrowdLeavesReadersNoRoom) {
   std::uint64_t crowded = 0;
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
-    SimulationOptions options = seeded(seed, Setting::harsh);
-    options.workload = Workload::feed;
-    options.faults = std::vector{sim::FaultKind::load_burst};
-    Simulation simulation(options);
+    Simulation simulation(struck_by(seed, Workload::feed, sim::FaultKind::load_burst));
     const RunReport report = simulation.run();
     EXPECT_EQ(failure_of(report), "") << "seed " << seed;
     if (simulation.shape().crowds_readers) crowded += report.marks.count("group.no_room_for_a_reader");
