@@ -14,6 +14,7 @@
 #include "io/ports/disk.h"
 #include "io/ports/endian.h"
 #include "io/real/recording.h"
+#include "io/real/rpc_frame.h"
 #include "io/real/rpc_messages.h"
 #include "io/wire/limits.h"
 #include "io/wire/samples_for_tests.h"
@@ -73,6 +74,21 @@ bool write_messages(Corpus corpus) {
     corpus.add<schema::Reader::FeedParams>(8, std::get<FeedCall>(wire::sample_call(seed, 1)));
     corpus.add<schema::FeedResult>(3, wire::sample_reply(seed + 2, 2));
     corpus.add<schema::TransactionResult>(9, wire::sample_reply(seed, 6));
+  }
+  return corpus.finish();
+}
+
+bool write_frames(Corpus corpus) {
+  // Segments of one word, as far as the content allows: a message has some of them.
+  capnp::MallocMessageBuilder builder(1, capnp::AllocationStrategy::FIXED_SIZE);
+  real::write(builder.initRoot<schema::AppendResult>(), wire::sample_reply(1, 1));
+  const real::Segments segments = builder.getSegmentsForOutput();
+  for (const real::Framing framing : {real::Framing::plain, real::Framing::checked}) {
+    for (std::size_t count = 1; count <= segments.size(); ++count) {
+      std::vector<std::byte> frame;
+      real::append_frame(frame, segments.slice(0, count), framing);
+      corpus.add({reinterpret_cast<const char*>(frame.data()), frame.size()});
+    }
   }
   return corpus.finish();
 }
@@ -169,8 +185,8 @@ int main(int argc, char** argv) {
     return 2;
   }
   const std::filesystem::path root(argv[1]);
-  const bool written = write_messages(Corpus(root / "rpc_messages")) &&
-                       write_recordings(Corpus(root / "disk_recording")) &&
-                       write_configs(Corpus(root / "node_config"));
+  const bool written =
+      write_frames(Corpus(root / "rpc_frame")) && write_messages(Corpus(root / "rpc_messages")) &&
+      write_recordings(Corpus(root / "disk_recording")) && write_configs(Corpus(root / "node_config"));
   return written ? 0 : 1;
 }

@@ -302,10 +302,10 @@ void ByteStreams::take(Stream& stream, std::uint64_t offset, std::span<const std
   }
   if (stream.ends_at && stream.next == *stream.ends_at) ++stream.next;
   const std::size_t fresh = stream.in.size() - before;
-  if (fresh > 0 && offset >= kIntroductionBytes && options_.damages) {
+  if (fresh > 0 && options_.damages) {
     const std::uint64_t drawn =
         io::keyed_hash(options_.seed, {static_cast<std::uint64_t>(Purpose::damage), stream.id, offset});
-    if (options_.damages(stream.peer, static_cast<std::uint32_t>(drawn % 1000))) {
+    if (options_.damages(stream.peer, offset, static_cast<std::uint32_t>(drawn % 1000))) {
       reached("stream.damaged");
       stream.in[before + (drawn >> 16) % fresh] ^= std::byte{static_cast<unsigned char>(1u << (drawn >> 61))};
     }

@@ -38,8 +38,9 @@ namespace reel::harness {
 
 struct ByteStreamOptions {
   std::uint64_t seed = 0;  // of ids, fragments and damage
-  // Whether a bit flips in a segment that has come from there, and has drawn this number below 1000; may be empty: never.
-  std::function<bool(io::NodeId peer, std::uint32_t drawn)> damages;
+  // Whether a bit flips in the segment that has come from there with this offset, and has drawn this number below 1000; may be
+  // empty: never.
+  std::function<bool(io::NodeId peer, std::uint64_t offset, std::uint32_t drawn)> damages;
   std::function<void(std::string_view)> reached;  // coverage marks; may be empty
 };
 
@@ -51,8 +52,6 @@ class ByteStreams {
   static constexpr std::uint64_t kWindowSegments = 256;
   static constexpr std::uint64_t kOutMax = 1u << 20;
   static constexpr std::uint64_t kSegmentBytesMax = 16u << 10;
-  // Beyond it a stream's bytes may be damaged: who a peer is and what it may do is said before, and no checksum covers that.
-  static constexpr std::uint64_t kIntroductionBytes = 4096;
   // Until somebody takes streams; empty: whoever dials is refused.
   using Accept = std::function<void(kj::Own<kj::AsyncIoStream>)>;
 

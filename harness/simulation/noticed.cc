@@ -184,6 +184,7 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::net_half_open, "raft.append_behind_a_gap"},
     {FaultKind::net_half_open, "client.timed_out"},
     {FaultKind::net_corrupt, "wire.refused", kNamesItsCause},
+    {FaultKind::net_corrupt, "wire.damaged_frame", kNamesItsCause},
     {FaultKind::net_corrupt, "node.connection_lost"},
     {FaultKind::net_stream, "wire.frame_in_pieces", kNamesItsCause},
 

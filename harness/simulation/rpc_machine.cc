@@ -153,6 +153,7 @@ real::RpcNetworkOptions network_options(const RpcMachineOptions& machine) {
   options.token = kPeerToken;
   options.seed = machine.streams.seed;
   options.versions = machine.versions;
+  options.framing = machine.checks_frames_to_peers ? real::Framing::checked : real::Framing::plain;
   return options;
 }
 
@@ -168,6 +169,7 @@ real::RpcRemoteOptions remote_options(const RpcMachineOptions& machine) {
 const char* mark_of_notice(const std::string& notice) {
   if (notice.find("of the protocol, older than") != std::string::npos) return "wire.peer_is_older";
   if (notice.find("what the agreed version") != std::string::npos) return "wire.beyond_the_version";
+  if (notice.find("the network damages") != std::string::npos) return "wire.damaged_frame";
   return nullptr;
 }
 

@@ -29,6 +29,7 @@ struct RpcMachineOptions {
   bool serves = false;            // it is one of them: it has peers and is called; else it calls
   io::Rights rights{};            // of the calls that it makes
   wire::Versions versions = wire::kVersions;
+  bool checks_frames_to_peers = true;  // those to and from clients are checked in any case
   ByteStreamOptions streams;
 };
 

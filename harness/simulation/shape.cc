@@ -98,6 +98,7 @@ enum class Place : std::uint32_t {
   strikes_restores = 128,  // behind those of Simulation::Drawn
   backup_machines,
   crowds_readers,
+  plain_frames,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -642,6 +643,7 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
   shape.rpc = options.wire ? *options.wire == Wire::rpc : draw.permille(Place::rpc, kRpcPermille);
   if (shape.rpc) {
     network.codec_permille = 0;  // its parcels are bytes already
+    shape.plain_frames = draw.dimension(Place::plain_frames);
     if (draw.dimension(Place::stream_damage)) {
       shape.stream_damage_permille = static_cast<std::uint32_t>(draw.log_range(Place::stream_damage, 1, 128));
     }

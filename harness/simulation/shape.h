@@ -155,9 +155,10 @@ struct Shape {
   bool rests = false;                        // it has a third phase
   bool can_rest = false;                     // it has one after a node has lost much content
   bool rpc = false;                          // Wire::rpc
-  std::uint32_t stream_damage_permille = 0;  // of segments between replicas under net.corrupt, at least
-  io::Duration storm = io::seconds(10);      // how long faults go on
-  client::AppenderOptions appender;          // how calls are made: whom they are for is filled in
+  std::uint32_t stream_damage_permille = 0;  // of segments under net.corrupt, at least
+  bool plain_frames = false;  // between replicas, as earlier releases have them (io/real/rpc_frame.h)
+  io::Duration storm = io::seconds(10);  // how long faults go on
+  client::AppenderOptions appender;      // how calls are made: whom they are for is filled in
   client::ClientOptions client;  // likewise, of whoever submits, reads, or is a member of a reader group
   io::Duration report_delay;     // of members
   std::uint64_t rare_seed = 0;   // arms rare branches (node/rare.h); 0: none

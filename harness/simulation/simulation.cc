@@ -126,13 +126,15 @@ RpcMachineOptions Simulation::rpc_machine(NodeId id) {
   machine.nodes = voters_;
   machine.serves = id.value <= voters_.size();
   machine.versions = versions_of_life(world(), faults_->plan(), id, machine.serves);
+  machine.checks_frames_to_peers = !shape_.plain_frames;
   machine.streams.seed = world().decisions().bits(key(Drawn::streams, id, world().life(id)));
   machine.streams.reached = [this](std::string_view mark) { reached(mark); };
-  // Between replicas everything that matters is under a checksum of theirs; a client's calls are not, but for their data.
-  if (!machine.serves) return machine;
-  if (machine.versions.newest < wire::kTellsTime) oracles().excuse_times();
-  machine.streams.damages = [this, id](NodeId peer, std::uint32_t drawn) {
-    if (peer.value > voters_.size()) return false;
+  if (machine.serves && machine.versions.newest < wire::kTellsTime) oracles().excuse_times();
+  machine.streams.damages = [this, id](NodeId peer, std::uint64_t offset, std::uint32_t drawn) {
+    // The checksums of batches do not cover who a peer is and what it may do, which is said first.
+    constexpr std::uint64_t kIntroductionBytes = 4096;
+    const bool is_plain = shape_.plain_frames && std::max(id, peer).value <= voters_.size();
+    if (is_plain && offset < kIntroductionBytes) return false;
     const std::uint32_t from = world().index_of(peer);
     const std::uint32_t planned = world().network().faults(from, world().index_of(id)).corrupt_permille;
     if (planned == 0 || drawn >= std::max(planned, shape_.stream_damage_permille)) return false;

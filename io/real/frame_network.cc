@@ -20,7 +20,7 @@ class FrameNetwork::Outgoing final : public capnp::OutgoingRpcMessage, public kj
   capnp::AnyPointer::Builder getBody() override { return message_.getRoot<capnp::AnyPointer>(); }
   void send() override { network_.send(*this); }
   std::size_t sizeInWords() override { return message_.sizeInWords(); }
-  FrameStream::Segments segments() { return message_.getSegmentsForOutput(); }
+  Segments segments() { return message_.getSegmentsForOutput(); }
   std::size_t memory_bytes() {
     return sizeof *this + std::max<std::size_t>(room_words_, sizeInWords()) * sizeof(capnp::word);
   }

@@ -14,14 +14,14 @@ capnp::ReaderOptions reader_options() {
 
 }  // namespace
 
-RpcConnection::RpcConnection(Transport& transport, kj::Own<kj::AsyncIoStream> stream)
-    : stream_(transport, kj::mv(stream), true),
+RpcConnection::RpcConnection(Transport& transport, kj::Own<kj::AsyncIoStream> stream, Framing framing)
+    : stream_(transport, kj::mv(stream), true, framing),
       network_(stream_, capnp::rpc::twoparty::Side::CLIENT, reader_options()),
       system_(capnp::makeRpcClient(network_)) {}
 
 RpcConnection::RpcConnection(Transport& transport, kj::Own<kj::AsyncIoStream> stream,
                              capnp::Capability::Client bootstrap)
-    : stream_(transport, kj::mv(stream), false),
+    : stream_(transport, kj::mv(stream), false, Framing::plain),
       network_(stream_, capnp::rpc::twoparty::Side::SERVER, reader_options()),
       system_(capnp::makeRpcServer(network_, kj::mv(bootstrap))) {
   system_.setFlowLimit(kUnansweredBytesMax / sizeof(capnp::word));

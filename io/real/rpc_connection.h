@@ -13,8 +13,8 @@ inline constexpr std::uint64_t kUnansweredBytesMax = 64u << 20;
 class RpcConnection {
  public:
   // Of the side that dialled: the other end is whom we wanted, and is trusted with large answers.
-  RpcConnection(Transport& transport, kj::Own<kj::AsyncIoStream> stream);
-  // Of the side that listens, with what it offers to strangers.
+  RpcConnection(Transport& transport, kj::Own<kj::AsyncIoStream> stream, Framing framing);
+  // Of the side that listens, with what it offers to strangers. It frames as they do.
   RpcConnection(Transport& transport, kj::Own<kj::AsyncIoStream> stream, capnp::Capability::Client bootstrap);
   RpcConnection(const RpcConnection&) = delete;
   RpcConnection& operator=(const RpcConnection&) = delete;

@@ -77,7 +77,7 @@ class Rpc : public testing::Test {
   kj::Own<kj::AsyncIoStream> stranger() { return dialer.dial(address()).wait(loop.wait_scope()); }
   // A client that was written from the schema alone.
   capnp::Capability::Client raw_client() {
-    raw = kj::heap<RpcConnection>(transport, stranger());
+    raw = kj::heap<RpcConnection>(transport, stranger(), Framing::plain);
     return raw->bootstrap();
   }
   schema::Session::Client raw_session(const std::string& token) {

@@ -144,7 +144,7 @@ TEST_F(Hostile, AClientThatReadsNothingLosesItsConnection) {
   server->accept(kj::mv(pipe.ends[0]));
   auto deaf = kj::heap<Deafened>(kj::mv(pipe.ends[1]));
   Deafened& stream = *deaf;
-  raw = kj::heap<RpcConnection>(transport, kj::mv(deaf));
+  raw = kj::heap<RpcConnection>(transport, kj::mv(deaf), Framing::plain);
   auto login = raw->bootstrap().castAs<schema::Reel>().loginRequest();
   login.setToken("reader");
   write(login, wire::kVersions);

@@ -159,7 +159,7 @@ kj::Promise<void> RpcNetwork::Link::connect() {
 }
 
 kj::Promise<schema::PeerLink::Client> RpcNetwork::Link::introduce(kj::Own<kj::AsyncIoStream> stream) {
-  connection_ = kj::heap<RpcConnection>(transport_, kj::mv(stream));
+  connection_ = kj::heap<RpcConnection>(transport_, kj::mv(stream), network_.options_.framing);
   auto login = connection_->bootstrap().castAs<schema::PeerEntrance>().loginRequest();
   login.setToken(network_.options_.token.c_str());
   write(login, network_.options_.versions);

@@ -39,6 +39,7 @@ struct RpcNetworkOptions {
   io::Duration notice_pause = io::seconds(30);
   std::uint64_t seed = 0;  // of the jitter
   wire::Versions versions = wire::kVersions;
+  Framing framing = Framing::checked;  // plain: as earlier releases, which have only the checksums of batches
 };
 
 // The pause after the n-th failure in a row: doubles from `min` to `max`, less a jitter of up to a half.

@@ -212,7 +212,7 @@ class RpcRemote::Target final : private Outlet {
 
 kj::Promise<RpcRemote::Login> RpcRemote::log_in(const std::string& address) {
   auto login = dialer_.dial(address).then([this, address](kj::Own<kj::AsyncIoStream>&& stream) {
-    auto connection = kj::heap<RpcConnection>(transport_, kj::mv(stream));
+    auto connection = kj::heap<RpcConnection>(transport_, kj::mv(stream), Framing::checked);
     auto request = connection->bootstrap().castAs<schema::Reel>().loginRequest();
     request.setToken(options_.token.c_str());
     write(request, options_.versions);

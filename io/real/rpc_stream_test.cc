@@ -200,6 +200,59 @@ TEST(RpcOverStreams, OneHashForEveryCompiler) {
   EXPECT_EQ(outcome.replies, 7567432718489116764u);
 }
 
+// Each bit of a conversation in turn, from the first one of its connection on. talk(world) is false if that went wrong.
+void flip_each_bit(const std::function<bool(StreamWorld&)>& talk) {
+  std::uint64_t bits = 0;
+  {
+    StreamWorld world(1);
+    ASSERT_TRUE(talk(world));
+    bits = world.bits_arrived();
+  }
+  ASSERT_GT(bits, 4000u);
+  for (std::uint64_t bit = 0; bit < bits; ++bit) {
+    StreamWorld world(1);
+    world.flip(bit);
+    EXPECT_TRUE(talk(world)) << "bit " << bit << " of " << bits;
+  }
+}
+
+// One bit makes "burned" of "committed", another request of this one, or a length that the connection waits for in vain.
+TEST(RpcOverStreams, AFlippedBitCostsAClientItsConnectionAtMost) {
+  const ClientCall asked = ResolveCall{GroupId(1), {7, 8}, Index(9), Sequence(2)};
+  flip_each_bit([&asked](StreamWorld& world) {
+    Transport transport(world);
+    WorldDialer dialer(world);
+    Node node(transport, dialer, NodeId(1));
+    dialer.servers = {{"one", &node.server}};
+    RecordingHost client;
+    RpcRemote remote(transport, dialer, remote_options());
+    remote.attach(&client);
+    remote.set_address(NodeId(1), "one");
+    remote.call(NodeId(1), io::CallId(1), wire::parcel(asked));
+    const bool has_ended = world.run_until([&] { return !client.replies.empty() || !client.failed.empty(); });
+    const bool at_once = world.timer().now() == kj::origin<kj::TimePoint>();
+    return has_ended && at_once && (node.host.calls.empty() || node.host.calls[0].body == asked) &&
+           (client.replies.empty() || client.replies[0].reply == answer_to(asked));
+  });
+}
+
+// One bit makes node 3 of node 2, whose vote would then count twice.
+TEST(RpcOverStreams, AFlippedBitMakesNoOtherPeerOfOne) {
+  const PeerBatch said{{nth_message(0)}};
+  flip_each_bit([&said](StreamWorld& world) {
+    Transport transport(world);
+    WorldDialer dialer(world);
+    Node one(transport, dialer, NodeId(1));
+    Node two(transport, dialer, NodeId(2));
+    dialer.servers = {{"one", &one.server}};
+    two.host.on_up = [&](NodeId peer) { two.network.send(peer, wire::parcel(PeerBatch(said))); };
+    two.network.set_peer(NodeId(1), "one");
+    const auto& received = one.host.received;
+    return world.run_until([&] { return !received.empty(); }) && received[0].from == NodeId(2) &&
+           received[0].parcel.get<PeerBatch>().messages == said.messages;
+  });
+}
+
 TEST(RpcOverStreams, VirtualTimeEndsWhatHangs) {
   // A peer that accepts and says nothing must cost one timeout of virtual time, not a hang.
   StreamWorld world(1);

@@ -62,6 +62,9 @@ class StreamWorld final : public Reactor {
   void note_activity() override {}
 
   std::uint64_t fragments() const { return fragments_; }
+  // Of all bytes that arrive in this world, counted in their order.
+  std::uint64_t bits_arrived() const { return bytes_arrived_ * 8; }
+  void flip(std::uint64_t bit) { flipped_ = bit; }
 
  private:
   // What one side has written and the other has not read.
@@ -161,13 +164,19 @@ class StreamWorld final : public Reactor {
     // Mostly shreds, sometimes all of it.
     const std::size_t bound = draw(8) == 0 ? pipe.flying.size() : std::size_t{1} << draw(17);
     ++fragments_;
-    pipe.arrive(std::min(pipe.flying.size(), 1 + draw(bound)));
+    const std::size_t bytes = std::min(pipe.flying.size(), 1 + draw(bound));
+    if (const std::uint64_t at = flipped_ / 8 - bytes_arrived_; at < bytes)
+      pipe.flying[at] ^= static_cast<std::byte>(1u << flipped_ % 8);
+    bytes_arrived_ += bytes;
+    pipe.arrive(bytes);
     return true;
   }
 
   std::uint64_t seed_;
   std::uint64_t draws_ = 0;
   std::uint64_t fragments_ = 0;
+  std::uint64_t bytes_arrived_ = 0;
+  std::uint64_t flipped_ = UINT64_MAX;
   Port port_;
   kj::EventLoop loop_{port_};
   kj::WaitScope wait_scope_{loop_};

@@ -20,35 +20,10 @@ constexpr std::size_t kBufferBytes = 64u << 10;
 constexpr std::size_t kDirectBytes = 64u << 10;
 // A writer that gets this far ahead of the socket waits.
 constexpr std::size_t kOutBytesMax = 1u << 20;
-constexpr std::uint32_t kSegmentsMax = 256;
 // So often within a turn those who speak come before the streams.
 constexpr std::uint32_t kRoundsMax = 4;
 
-std::uint32_t load32(const std::byte* from) {
-  std::uint32_t value = 0;
-  std::memcpy(&value, from, sizeof value);
-  return value;
-}
-
-// A message's segment table (capnproto.org/encoding.html): u32 segments - 1, u32 words of each, padded to
-// words.
-constexpr std::size_t table_bytes(std::size_t segments) { return (segments / 2 + 1) * sizeof(capnp::word); }
-
-void append(std::vector<std::byte>& to, const void* from, std::size_t size) {
-  const auto* bytes = static_cast<const std::byte*>(from);
-  to.insert(to.end(), bytes, bytes + size);
-}
-
-void append_table(std::vector<std::byte>& to, kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments) {
-  const std::size_t end = to.size() + table_bytes(segments.size());
-  const auto put = [&](std::size_t number) {
-    const auto value = static_cast<std::uint32_t>(number);
-    append(to, &value, sizeof value);
-  };
-  put(segments.size() - 1);
-  for (const auto& segment : segments) put(segment.size());
-  to.resize(end);
-}
+constexpr const char* kDamaged = "it differs from its checksum: the network damages what it carries";
 
 }  // namespace
 
@@ -236,12 +211,14 @@ io::Bytes FrameMemory::share(kj::ArrayPtr<const kj::byte> content) const {
 
 // ---- FrameStream, reading
 
-FrameStream::FrameStream(Transport& transport, kj::Own<kj::AsyncIoStream> inner, bool trusted)
+FrameStream::FrameStream(Transport& transport, kj::Own<kj::AsyncIoStream> inner, bool trusted,
+                         Framing framing)
     : Outlet(Kind::stream),
       transport_(transport),
       inner_(kj::mv(inner)),
       memory_(std::make_shared<FrameMemory>()),
       trusted_(trusted),
+      said_(framing),
       in_(trusted ? kBufferBytes : kStrangerBufferBytes) {}
 
 FrameStream::~FrameStream() noexcept { transport_.forget(*this); }
@@ -267,25 +244,18 @@ void FrameStream::authenticate(std::uint64_t frame_bytes_max) {
   trusted_ = true;
 }
 
-FrameStream::Head FrameStream::parse_head() const {
-  if (buffered() < sizeof(capnp::word)) return {sizeof(capnp::word), 0, nullptr};
-  const std::byte* table = in_.data() + begin_;
-  const std::uint32_t last = load32(table);
-  if (last >= kSegmentsMax) return {0, 0, "it has too many segments"};
-  const std::size_t head = table_bytes(last + 1);
-  if (buffered() < head) return {head, 0, nullptr};
-  std::uint64_t bytes = head;
-  for (std::uint32_t i = 0; i <= last; ++i) {
-    bytes += std::uint64_t{load32(table + std::size_t{4} * (i + 1))} * sizeof(capnp::word);
-  }
-  if (bytes > frame_bytes_max_) return {0, 0, "it is larger than allowed"};
-  if (!trusted_ && taken_ + bytes > kStrangerBytesMax) return {0, 0, "it is more than a stranger may send"};
-  return {0, bytes, nullptr};
+const char* FrameStream::refusal_of(const FrameHead& head) const {
+  if (head.has_too_many_segments) return "it has too many segments";
+  if (head.needed == 0 && heard_ == Framing::checked && !is_table_intact(begun())) return kDamaged;
+  if (head.bytes > frame_bytes_max_) return "it is larger than allowed";
+  if (!trusted_ && taken_ + head.bytes > kStrangerBytesMax) return "it is more than a stranger may send";
+  return nullptr;
 }
 
 FrameStream::Read FrameStream::next(capnp::ReaderOptions options) {
-  const Head head = parse_head();
-  if (head.refusal != nullptr) return refuse(head.refusal);
+  const FrameHead head = head_of_frame(begun());
+  if (taken_ == 0 && head.framing == Framing::checked) heard_ = said_ = Framing::checked;
+  if (const char* const refusal = refusal_of(head)) return refuse(refusal);
   if (head.needed != 0) return fill(head.needed, options);
   if (buffered() >= head.bytes) return read_rest(head.bytes, options);
   // A short rest is worth reading together with what follows it; a long one goes to its place directly.
@@ -330,6 +300,8 @@ FrameStream::Read FrameStream::read_rest(std::uint64_t bytes, capnp::ReaderOptio
   begin_ += have;
   taken_ += bytes;
   const auto finish = [this, memory, words, options]() -> Read {
+    if (heard_ == Framing::checked && !are_segments_intact(std::as_bytes(std::span(memory.get(), words))))
+      return refuse(kDamaged);
     auto frame = kj::heap<LiveFrame>(memory_, memory, words, options);
     if (takes_turns_ && !take_of_caller(*frame, words * sizeof(capnp::word)))
       return refuse("its answers were to stay here");
@@ -375,22 +347,11 @@ void FrameStream::received(std::size_t bytes) {
 
 // ---- FrameStream, writing
 
-namespace {
-
-std::size_t bytes_of(FrameStream::Segments segments) {
-  std::size_t bytes = table_bytes(segments.size());
-  for (const auto& segment : segments) bytes += segment.size() * sizeof(capnp::word);
-  return bytes;
-}
-
-}  // namespace
-
 bool FrameStream::say(Segments segments) {
   if (broken_ != nullptr) return true;  // nobody hears it
-  const std::size_t bytes = bytes_of(segments);
+  const std::size_t bytes = frame_bytes(segments, said_);
   if (bytes >= kDirectBytes || out_.size() + bytes >= kOutBytesMax) return false;
-  append_table(out_, segments);
-  for (const auto& segment : segments) append(out_, segment.begin(), segment.size() * sizeof(capnp::word));
+  append_frame(out_, segments, said_);
   transport_.mark(*this);
   return true;
 }
@@ -451,10 +412,15 @@ kj::Promise<void> FrameStream::write_directly(Segments segments) {
   if (writing_) return until_idle().then([this, segments] { return write_directly(segments); });
   writing_ = true;
   flushing_.swap(out_);
-  append_table(flushing_, segments);
-  auto pieces = kj::heapArray<kj::ArrayPtr<const kj::byte>>(segments.size() + 1);
+  append_table(flushing_, segments, said_);
+  const bool is_checked = said_ == Framing::checked;
+  auto pieces = kj::heapArray<kj::ArrayPtr<const kj::byte>>(segments.size() + (is_checked ? 2 : 1));
   pieces[0] = kj::arrayPtr(reinterpret_cast<const kj::byte*>(flushing_.data()), flushing_.size());
   for (std::size_t i = 0; i < segments.size(); ++i) pieces[i + 1] = segments[i].asBytes();
+  if (is_checked) {
+    direct_checksum_ = frame_checksum(segments);
+    pieces.back() = kj::arrayPtr(&direct_checksum_, 1).asBytes();
+  }
   for (const auto& piece : pieces) transport_.counters().bytes_sent += piece.size();
   ++transport_.counters().writes;
   auto writing = kj::evalNow([&] { return inner_->write(pieces); });

@@ -11,6 +11,9 @@
 //
 // Bytes from strangers: the header of each message is checked before memory is taken for it. Until
 // authenticate() a stream accepts kStrangerBytesMax in all, and keeps a buffer of 4 KiB.
+//
+// Damage: if the first frame that comes is checked (rpc_frame.h), all must be, and so is what is said from then on. One that differs
+// from its checksums ends the connection before the RPC system sees it.
 #pragma once
 
 #include <capnp/message.h>
@@ -28,6 +31,7 @@
 #include "io/ports/bytes.h"
 #include "io/ports/strong.h"
 #include "io/real/event_loop.h"
+#include "io/real/rpc_frame.h"
 
 namespace reel::real {
 
@@ -213,10 +217,10 @@ class FrameMemory {
 // Cap'n Proto's messages over any byte stream.
 class FrameStream final : private Outlet {
  public:
-  using Segments = kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>>;
   using Message = kj::Maybe<kj::Own<capnp::IncomingRpcMessage>>;
 
-  FrameStream(Transport& transport, kj::Own<kj::AsyncIoStream> inner, bool trusted);
+  // `framing`: of what is said.
+  FrameStream(Transport& transport, kj::Own<kj::AsyncIoStream> inner, bool trusted, Framing framing);
   ~FrameStream() noexcept override;
 
   // Its messages count as a caller's: see kTurnBytesMax.
@@ -241,13 +245,9 @@ class FrameStream final : private Outlet {
 
  private:
   using Read = kj::Promise<Message>;
-  struct Head {
-    std::size_t needed = 0;   // bytes that must be buffered before more can be said; 0: `bytes` is known
-    std::uint64_t bytes = 0;  // of the whole message, its segment table included
-    const char* refusal = nullptr;
-  };
 
-  Head parse_head() const;
+  // Null: nothing speaks against it so far.
+  const char* refusal_of(const FrameHead& head) const;
   Read next(capnp::ReaderOptions options);
   Read fill(std::size_t wanted, capnp::ReaderOptions options);
   Read read_rest(std::uint64_t bytes, capnp::ReaderOptions options);
@@ -255,6 +255,7 @@ class FrameStream final : private Outlet {
   Read refuse(const char* why);
   void received(std::size_t bytes);
   std::size_t buffered() const { return end_ - begin_; }
+  std::span<const std::byte> begun() const { return {in_.data() + begin_, buffered()}; }
 
   void flush() override;
   bool write_at_once();
@@ -268,6 +269,8 @@ class FrameStream final : private Outlet {
   kj::Own<kj::AsyncIoStream> inner_;
   std::shared_ptr<FrameMemory> memory_;
   bool trusted_;
+  Framing said_;
+  Framing heard_ = Framing::plain;
   bool takes_turns_ = false;
   std::function<void()> watcher_;
   std::uint64_t open_calls_ = 0;
@@ -283,6 +286,7 @@ class FrameStream final : private Outlet {
   // Said and not yet written; what is being written; at most one write at a time.
   std::vector<std::byte> out_;
   std::vector<std::byte> flushing_;
+  std::uint64_t direct_checksum_ = 0;  // of a message that is written from where it lies
   bool writing_ = false;
   kj::Maybe<kj::Own<kj::PromiseFulfiller<void>>> idle_;
   kj::Maybe<kj::Exception> broken_;

@@ -58,7 +58,7 @@ class Flood final : public kj::AsyncIoStream {
 class Reading {
  public:
   Reading(Transport& transport, kj::ArrayPtr<const kj::byte> message, std::size_t count, bool takes_turns)
-      : stream_(transport, kj::heap<Flood>(message, count), true) {
+      : stream_(transport, kj::heap<Flood>(message, count), true, Framing::plain) {
     stream_.take_turns(takes_turns);
     task_ = loop().eagerlyEvaluate(nullptr);
   }

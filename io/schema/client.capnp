@@ -14,6 +14,9 @@
 # broken connection or a broken caller, and then the outcome of calls in flight is unknown: repeat appends
 # under the same session and sequence, at this node or another, and they happen once.
 #
+# Not all that matters has a checksum here: README.md says how to have one for every message. Malformed for a checksum that
+# differs says nothing of earlier copies of the call; send it again.
+#
 # Names: a *partition* is one totally ordered log. Its transactions have ids 0, 1, 2, … without gaps. Times of
 # commit are nanoseconds since 1970, only rise within a partition, and are unique. Integers in byte blocks are
 # little-endian. XXH3 means XXH3_64bits_withSeed and XXH3_128bits of the xxHash library; 128-bit sums are
