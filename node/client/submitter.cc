@@ -633,15 +633,13 @@ void Submitter::reject(const Sent& sent, const CallError& error, const io::Now& 
   for (const SubmitId id : sent.submits) {
     const auto found = requests_.find(id);
     if (found == requests_.end()) continue;
-    const bool certain = sent.what == Sent::What::append;  // that this copy was not taken
-    // Limits are each node's own: another may have taken a copy, or take one yet.
-    if (certain && error.code == ErrorCode::too_large) {
+    // Only this copy was not taken. Limits are each node's own, and it may have been damaged on its way: another may commit.
+    if (sent.what == Sent::What::append) {
       found->second.rejection = error;
       give_up(id, Ending::refused, now);
       continue;
     }
-    SubmitOutcome outcome =
-        outcome_of(id, found->second, certain ? Kind::failed : Kind::unknown, Ending::refused);
+    SubmitOutcome outcome = outcome_of(id, found->second, Kind::unknown, Ending::refused);
     outcome.error = error;
     finish(id, std::move(outcome));
   }

@@ -375,6 +375,7 @@ TEST(Submitter, FindsTheOneThatIsMalformed) {
   ASSERT_EQ(sent.size(), 1u);
   EXPECT_EQ(append_of(sent[0]).count, 1u);
   bench.reply(sent[0], error(ErrorCode::malformed), ms);
+  bench.reply(bench.pump_on(ms).at(0), ResolveResult{}, ms);
   EXPECT_EQ(bench.only_outcome().kind, Kind::failed);
   sent = bench.pump_on(ms);
   ASSERT_EQ(sent.size(), 1u);
@@ -401,25 +402,27 @@ TEST(Submitter, TakesARefusedWindowForOneFailure) {
   }
 }
 
-// What one leader has committed could be called failed, because another one has a lower limit.
-TEST(Submitter, ResolvesWhatIsTooLarge) {
-  for (const auto& [repeated, commits] :
-       {std::pair{false, false}, {false, true}, {true, false}, {true, true}}) {
-    Bench bench;
-    bench.submit();
-    bench.open();
-    std::int64_t ms = 1;
-    auto sent = bench.pump_on(ms);
-    if (repeated) sent = bench.pump_on(ms);  // after its timeout
-    bench.reply(sent.at(0), error(ErrorCode::too_large), ms);
-    ASSERT_FALSE(bench.submitter.has_outcomes());
-    ResolveResult result;
-    if (commits) result.committed = CommittedRun{Sequence(2), 1, TxnId(5), 6};
-    const auto resolve = bench.pump_on(ms);
-    bench.reply(resolve.at(0), result, ms);
-    const SubmitOutcome outcome = bench.only_outcome();
-    EXPECT_EQ(outcome.kind, commits ? Kind::committed : Kind::failed);
-    EXPECT_EQ(outcome.error.has_value(), !commits);
+// What one leader has committed could be called failed, because another one has a lower limit, or gets a damaged copy.
+TEST(Submitter, ResolvesWhatIsTooLargeOrMalformed) {
+  for (const ErrorCode code : {ErrorCode::too_large, ErrorCode::malformed}) {
+    for (const auto& [repeated, commits] :
+         {std::pair{false, false}, {false, true}, {true, false}, {true, true}}) {
+      Bench bench;
+      bench.submit();
+      bench.open();
+      std::int64_t ms = 1;
+      auto sent = bench.pump_on(ms);
+      if (repeated) sent = bench.pump_on(ms);  // after its timeout
+      bench.reply(sent.at(0), error(code), ms);
+      ASSERT_FALSE(bench.submitter.has_outcomes());
+      ResolveResult result;
+      if (commits) result.committed = CommittedRun{Sequence(2), 1, TxnId(5), 6};
+      const auto resolve = bench.pump_on(ms);
+      bench.reply(resolve.at(0), result, ms);
+      const SubmitOutcome outcome = bench.only_outcome();
+      EXPECT_EQ(outcome.kind, commits ? Kind::committed : Kind::failed);
+      EXPECT_EQ(outcome.error.has_value(), !commits);
+    }
   }
 }
 
