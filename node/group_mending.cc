@@ -292,15 +292,16 @@ std::vector<segments::FileName> Group::damaged_snapshots(const Context& context)
   return damaged;
 }
 
-// One is enough to start with, unless it was brought from elsewhere and the log does not reach it. If none is whole, the state is
-// saved anew first.
+// One is enough to start with, unless it was brought from elsewhere and the log does not reach it, or the log is about to leave it
+// behind. If none is whole, the state is saved anew first.
 void Group::give_up_damaged_snapshots(Context& context) {
   const std::vector<segments::FileName> damaged = damaged_snapshots(context);
   if (damaged.empty()) return;
   const auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
+  const Index base = front_ ? front_->last.index : core_.base().index;
   const Index reached = std::min(state_.applied(), core_.durable_index());
   saves_anew_ = std::ranges::none_of(snapshots, [&](const segments::Summary& one) {
-    return one.end.entry.index >= core_.base().index && one.end.entry.index <= reached &&
+    return one.end.entry.index >= base && one.end.entry.index <= reached &&
            std::ranges::find(damaged, one.name()) == damaged.end();
   });
   if (saves_anew_) return;

@@ -83,6 +83,37 @@ TEST_F(Mending, ADamagedSnapshotOfTheLastEntryIsMadeAnew) {
   expect_whole();
 }
 
+// The manifest that lets the log begin behind the newer of two states is on its way, and that one rots. Could it go since the older one is
+// whole, and then the older one since the log has left it behind?
+TEST(DamagedStates, TheOlderOneIsNoSubstituteWhileTheLogLeavesIt) {
+  NodeOptions options = pair_options();
+  options.journal = small().journal;
+  options.group.entry_bytes_max = small().group.entry_bytes_max;
+  options.group.compactor.snapshots_kept = 1;
+  Alone alone(fresh(), 1, options);
+  ASSERT_TRUE(alone.until([&] { return alone.leads(1); })) << alone.halted;
+  const segments::Archive& archive = *alone.node().archive();
+  const auto base = [&] { return alone.node().group(kGroup)->core().base().index; };
+  const auto states = [&] { return archive.files(kGroup, FileKind::snapshot); };
+  for (std::uint64_t number = 1; number <= 2; ++number) {
+    alone.ask(number, single_append(kGroup, {1, 1}, Sequence(number)));
+    ASSERT_TRUE(alone.until([&] { return alone.answered<AppendResult>(number); })) << alone.halted;
+    alone.step(SaveNow{});
+    ASSERT_TRUE(alone.until([&] { return number == 1 ? base() > Index() : states().size() == 2; }))
+        << alone.halted;
+  }
+  const segments::Summary newer = states().back();
+  rot(alone.disk, newer.name(), 1);
+  ASSERT_TRUE(alone.until([&] { return alone.node().findings().newest_first().size() == 1; }))
+      << alone.halted;
+  ASSERT_LT(base(), newer.end.entry.index) << "found too late for this test";
+  EXPECT_TRUE(alone.until([&] {
+    return base() == newer.end.entry.index && states().size() == 1 && !archive.is_damaged(kGroup);
+  }));
+  Alone next(alone.disk.image(), 2, options);
+  EXPECT_TRUE(next.until([&] { return next.leads(1); })) << next.halted;
+}
+
 // Entries that were never committed are asked for, too. Could the blocks that have others in their places push each other out of the
 // cache, and be read for ever?
 TEST(Bodies, WhatIsNotInHistoryIsLookedForOnce) {
