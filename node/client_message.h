@@ -212,6 +212,11 @@ using ClientCall =
     std::variant<AppendCall, FeedCall, HighWaterCall, StatusCall, ResolveCall, TransactionCall,
                  CreatePartitionsCall, ReaderGroupCall, ReaderGroupsCall, RemoveReaderGroupCall, TransferCall,
                  RetentionCall, RestoreCall, MarkForcedCall, QueryCall, PauseCommitsCall>;
+// nullptr: the parcel holds no call of this kind.
+template <class Kind>
+[[nodiscard]] const Kind* call_in(const io::Parcel& body) {
+  return body.is<ClientCall>() ? std::get_if<Kind>(&body.get<ClientCall>()) : nullptr;
+}
 
 enum class ErrorCode : std::uint8_t {
   not_leader = 1,    // hint: the leader, if known

@@ -575,6 +575,7 @@ class Group {
   bool answer_selected(const WaitingFeed& waiting, log::Selection& selection,
                        const std::vector<Bytes>& payloads, Context& context);
   std::expected<TxnId, segments::Lack> first_at(std::uint64_t time, Context& context);
+  bool refuse_crowded(io::CallId call, Context& context) const;
   bool refuse_late(const WaitingFeed& waiting, Context& context) const;
   bool refuse_damaged(io::CallId call, io::Instant asked_at, Index body, Context& context) const;
   bool refuse_lack(io::CallId call, std::optional<TxnId> id, segments::Lack lack, Context& context) const;

@@ -38,10 +38,7 @@ constexpr std::uint64_t kFeedAnswerBytes = 8u << 10;
 }  // namespace
 
 void Group::on_feed(io::CallId call, const FeedCall& feed, Context& context) {
-  if (feeds_.size() + lookups_.size() >= options_.feeds_waiting_max) {
-    note(NoteMark{"group.no_room_for_a_reader"}, context);
-    return refuse_overloaded(call, kReadAgain, context);
-  }
+  if (refuse_crowded(call, context)) return;
   const bool selects = feed.from_time != 0 || !feed.filter.empty();
   if ((feed.filter.header_value & ~feed.filter.header_mask) != 0 || (feed.entry && selects)) {
     return refuse(call, ErrorCode::malformed, context);
@@ -87,6 +84,14 @@ std::expected<TxnId, segments::Lack> Group::first_at(std::uint64_t time, Context
   if (time <= state_.base().time) return TxnId();  // it may be one of those that nobody has any more
   if (const auto known = state_.first_at(time)) return *known;
   return first_in_history(time, context);
+}
+
+// False: there is room for one more reader to wait.
+bool Group::refuse_crowded(io::CallId call, Context& context) const {
+  if (feeds_.size() + lookups_.size() < options_.feeds_waiting_max) return false;
+  note(NoteMark{"group.no_room_for_a_reader"}, context);
+  refuse_overloaded(call, kReadAgain, context);
+  return true;
 }
 
 // While the state is read from a snapshot, nothing can be said of it.
@@ -235,10 +240,7 @@ bool Group::answer_selected(const WaitingFeed& waiting, log::Selection& selectio
 }
 
 void Group::on_lookup(io::CallId call, const TransactionCall& wanted, Context& context) {
-  if (feeds_.size() + lookups_.size() >= options_.feeds_waiting_max) {
-    note(NoteMark{"group.no_room_for_a_reader"}, context);
-    return refuse_overloaded(call, kReadAgain, context);
-  }
+  if (refuse_crowded(call, context)) return;
   const WaitingLookup waiting{call, wanted.id, context.now.monotonic};
   if (!answer_lookup(waiting, context)) lookups_.push_back(waiting);
 }

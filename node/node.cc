@@ -501,7 +501,7 @@ bool Node::is_of_a_life_that_is_over(NodeId from, const PeerMessage& message, Co
 }
 
 void Node::on_request_early(const Request& request, Effects& out) const {
-  if (request.body.is<ClientCall>() && std::holds_alternative<StatusCall>(request.body.get<ClientCall>())) {
+  if (call_in<StatusCall>(request.body) != nullptr) {
     out.replies.push_back({request.call, status()});
     return;
   }

@@ -87,7 +87,7 @@ namespace {
 
 // As a node's state names it.
 std::string session_of(const io::Parcel& call) {
-  const auto* append = call.is<ClientCall>() ? std::get_if<AppendCall>(&call.get<ClientCall>()) : nullptr;
+  const auto* append = call_in<AppendCall>(call);
   return append == nullptr ? "" : " of session " + io::hex(append->session.high >> 32, 8) + "…";
 }
 

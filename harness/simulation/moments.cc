@@ -56,8 +56,7 @@ std::optional<Awaited> moment_of(const node::Node& node, const node::Note& note)
 
 std::optional<Awaited> moment_of(const node::Event& event) {
   const auto* request = std::get_if<node::Request>(&event);
-  const bool restores = request != nullptr && request->body.is<ClientCall>() &&
-                        std::holds_alternative<RestoreCall>(request->body.get<ClientCall>());
+  const bool restores = request != nullptr && call_in<RestoreCall>(request->body) != nullptr;
   return restores ? std::optional(Awaited::restoring) : std::nullopt;
 }
 

@@ -10,11 +10,6 @@ namespace {
 // Longer than the pause between two turns of answers.
 constexpr io::Duration kIdleFor = io::milliseconds(1);
 
-template <class Kind>
-const Kind* call_in(const io::Parcel& body) {
-  return body.is<ClientCall>() ? std::get_if<Kind>(&body.get<ClientCall>()) : nullptr;
-}
-
 // nullptr: it is no feed and no lookup, or its partition is not here.
 const node::Group* group_read_by(const node::Node& node, const io::Parcel& body) {
   if (const auto* feed = call_in<FeedCall>(body)) return node.group(feed->group);
