@@ -321,6 +321,9 @@ void Simulation::on_firing(sim::FaultKind kind, std::uint32_t machine) {
 
 void Simulation::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
                          const node::Effects& effects) {
+  const auto* received = std::get_if<node::ReceivedParcel>(&event);
+  if (received != nullptr && received->from.value > voters_.size() && received->parcel.is<PeerBatch>())
+    return oracles().complain("protocol", "a node is told of messages from a peer that does not exist");
   if (const auto moment = moment_of(event)) faults_->moment(number_of(*moment), node.stamp().node);
   for (const node::Note& note : effects.notes) {
     const auto moment = moment_of(node, note);
