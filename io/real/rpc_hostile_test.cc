@@ -121,6 +121,7 @@ TEST_F(Hostile, ACrowdOfStrangersDoesNotMakeOneTurn) {
   // As long as somebody waits to be accepted no timer would ring, and no heartbeat be sent.
   serve(server_options(NodeId(1)));
   std::vector<kj::AutoCloseFd> crowd;
+  crowd.reserve(120);
   for (int i = 0; i < 120; ++i) crowd.push_back(plain_socket(port_));
   std::uint64_t before = 0;
   std::uint64_t most = 0;  // between two rings
