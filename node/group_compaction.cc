@@ -159,11 +159,13 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
   }
 }
 
-// The log begins behind the oldest snapshot that is kept. Whoever holds up the whole journal keeps no more than it must.
+// The log begins behind the oldest snapshot that is kept, of those not known to be damaged. Whoever holds up the whole journal keeps no more than it must.
 // What history lacks stays until it is mended; if the journal has no room for it, until the mender has tried.
 void Group::choose_front(bool newest, Context& context) {
   if (front_) return;
-  const auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
+  auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
+  for (const segments::FileName& damaged : damaged_snapshots(context))
+    std::erase_if(snapshots, [&](const segments::Summary& one) { return one.name() == damaged; });
   const std::size_t kept = newest ? 1 : states_kept(snapshots);
   if (snapshots.size() < kept) return;
   const segments::Summary& front = snapshots[snapshots.size() - kept];

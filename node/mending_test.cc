@@ -114,6 +114,42 @@ TEST(DamagedStates, TheOlderOneIsNoSubstituteWhileTheLogLeavesIt) {
   EXPECT_TRUE(next.until([&] { return next.leads(1); })) << next.halted;
 }
 
+// The only state has rotted, and the disk has no room for another. Could a full journal let go of the entries that it was made of?
+TEST(DamagedStates, TheLogDoesNotLeaveWhatOnlyOneOfThemHas) {
+  NodeOptions options = pair_options();
+  options.journal = small().journal;
+  options.journal_bytes_max = 4 * options.journal.file_bytes;
+  options.group = small().group;
+  Alone alone(fresh(), 1, options);
+  ASSERT_TRUE(alone.until([&] { return alone.leads(1); })) << alone.halted;
+  const segments::Archive& archive = *alone.node().archive();
+  const auto base = [&] { return alone.node().group(kGroup)->core().base().index; };
+  std::uint64_t appended = 0;
+  const auto append = [&] {
+    ++appended;
+    alone.ask(appended, single_append(kGroup, {1, 1}, Sequence(appended)));
+    return alone.until([&] { return alone.answered<AppendResult>(appended); });
+  };
+  ASSERT_TRUE(append()) << alone.halted;
+  alone.step(SaveNow{});
+  ASSERT_TRUE(alone.until([&] { return !archive.files(kGroup, FileKind::snapshot).empty(); }));
+  alone.disk.fault = [](const io::DiskRequest& request) {
+    const auto name =
+        segments::name_from(request.name).or_else([&] { return segments::successor_from(request.name); });
+    const bool refuses = request.verb == io::DiskVerb::create && name && name->kind == FileKind::snapshot;
+    return refuses ? io::DiskStatus::no_space : io::DiskStatus::ok;
+  };
+  rot(alone.disk, archive.files(kGroup, FileKind::snapshot).back().name(), 1);
+  ASSERT_TRUE(alone.until([&] { return archive.is_damaged(kGroup); })) << alone.halted;
+  while (appended < 200) ASSERT_TRUE(append()) << alone.halted;
+  EXPECT_FALSE(alone.until([&] { return base() > Index(); }));
+  ASSERT_TRUE(alone.marks.contains("group.compacts_for_the_journal"));
+  Alone next(alone.disk.image(), 2, options);
+  EXPECT_TRUE(next.until([&] { return next.leads(1); })) << next.halted;
+  alone.disk.fault = nullptr;
+  EXPECT_TRUE(alone.until([&] { return base() > Index() && !archive.is_damaged(kGroup); }));
+}
+
 // Entries that were never committed are asked for, too. Could the blocks that have others in their places push each other out of the
 // cache, and be read for ever?
 TEST(Bodies, WhatIsNotInHistoryIsLookedForOnce) {
