@@ -280,8 +280,14 @@ class AsyncClient::Inside {
     return remote_.discover(options.addresses)
         .then([this, deadline](std::vector<real::Found> found) -> kj::Promise<std::optional<Error>> {
           if (auto error = take(found)) return error;
+          // Others may not have been started with this token yet.
           if (!nodes_.empty()) return std::optional<Error>();
           for (const real::Found& one : found) {
+            if (one.unauthorized) {
+              return std::optional(error_of(
+                  Error::Code::unauthorized,
+                  "the node at " + one.address + " does not know this token: use its cluster's own"));
+            }
             if (!one.incompatible) continue;
             return std::optional(error_of(Error::Code::refused,
                                           "cannot talk to the node at " + one.address + ": " + one.error));
@@ -356,10 +362,6 @@ class AsyncClient::Inside {
       return std::find(nodes_.begin(), nodes_.end(), node) != nodes_.end();
     };
     for (const real::Found& one : found) {
-      if (one.unauthorized) {
-        return error_of(Error::Code::unauthorized,
-                        "the node at " + one.address + " does not know this token: use its cluster's own");
-      }
       if (one.node.value == 0) continue;
       if (cluster_.value != 0 && one.cluster != cluster_) {
         return error_of(Error::Code::wrong_use, "the addresses belong to different clusters: correct them");

@@ -180,6 +180,12 @@ class ClientLibrary(unittest.TestCase):
             up.stdout.close()
             up.stderr.close()
 
+    def test_a_token_that_one_node_does_not_know_yet(self):
+        """Nodes learn of a token one by one; no service could start with it before the last has."""
+        cluster = self.cluster("new-token")
+        token = cluster.bring_in_a_token(ignorant=3)
+        self.assertEqual(made(self.examples / "greeting", cluster.connect(3, 1, 2)[1], token, "words"), "0 words\n")
+
     def test_nodes_with_a_state_machine_of_their_own(self):
         """The package could lack a header or a library, or its nodes forget what the machine was told."""
         prefix = self.directory / "node-prefix"

@@ -569,6 +569,13 @@ class Clients(Contract):
         self.refused(FINDING, ["Unauthorized"], "append", *flags, input=b"b\n")
         self.assertEqual(cluster.read(), [b"a"])
 
+    def test_a_token_that_one_node_does_not_know_yet(self):
+        """Nodes learn of a token one by one; nobody could start with it before the last has."""
+        cluster = self.cluster()
+        flags = [*cluster.connect(3, 1, 2)[:2], "--token-file", cluster.bring_in_a_token(ignorant=3)]
+        self.succeeds("append", *flags, input=b"a\n")
+        self.assertEqual(self.succeeds("feed", *flags), b"a\n")
+
     def test_two_clusters_at_once(self):
         """Addresses of two clusters in one list would spread a log over both."""
         one = self.cluster(nodes=1)

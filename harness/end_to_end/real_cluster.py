@@ -212,6 +212,23 @@ class Cluster:
             raise Failure(f"`reel {arguments[0]}` ended with status {done.returncode}: {last_line(done.stderr)}")
         return done.stdout
 
+    def bring_in_a_token(self, ignorant):
+        """Starts all nodes again; all but one, which follows, know a new token. Returns its file."""
+        path = self.directory / "new-token"
+        path.write_text("new0123456789new\n")
+        path.chmod(0o600)
+        before = self.token_file.read_text()
+        self.kill()
+        self.token_file.write_text(f"{before}append {path.read_text()}")
+        for node in self.nodes:
+            if node != ignorant:
+                self.start(node)
+        self.wait_for_leader()
+        self.token_file.write_text(before)
+        self.start(ignorant)
+        self.wait_for_leader()
+        return path
+
     def connect(self, *nodes):
         addresses = ",".join(self.addresses[node] for node in nodes or self.nodes)
         return ["--connect", addresses, "--token-file", str(self.token_file)]

@@ -70,8 +70,11 @@ void RealClient::discover(const std::vector<std::string>& addresses, io::Duratio
     const std::vector<real::Found> found = world_->remote.discover(addresses).wait(loop_.wait_scope());
     if (loop_.heard_stop_signal()) refuse("interrupted: nothing was sent");
     take(found);
-    if (!nodes_.empty()) return;
+    if (!nodes_.empty()) return;  // others may not have been started with this token yet
     for (const real::Found& one : found) {
+      if (one.unauthorized) {
+        refuse("the node at " + one.address + " does not know this token: use its cluster's token file");
+      }
       if (one.incompatible) refuse("cannot talk to the node at " + one.address + ": " + one.error);
     }
     if (real::monotonic_now() >= deadline) {
@@ -87,9 +90,6 @@ void RealClient::take(const std::vector<real::Found>& found) {
   members_.clear();
   const real::Found* first = nullptr;
   for (const real::Found& one : found) {
-    if (one.unauthorized) {
-      refuse("the node at " + one.address + " does not know this token: use its cluster's token file");
-    }
     if (one.node.value == 0) continue;
     if (first == nullptr) first = &one;
     if (one.cluster != first->cluster) {
