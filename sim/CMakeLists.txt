@@ -1,7 +1,7 @@
 # The seeded world: any io::Host in it, with time, network, disks and faults on command.
 find_package(Boost REQUIRED COMPONENTS context)
 
-add_library(reel_sim STATIC decisions.cc disk.cc disk_faults.cc disk_sites.cc disk_words.cc event.cc fault.cc fault_amnesia.cc fault_chronic.cc fault_clock.cc fault_disk.cc fault_kind.cc fault_plan.cc fault_sites.cc fault_version.cc fiber.cc ledger.cc leak_guard.cc
+add_library(reel_sim STATIC decisions.cc disk.cc disk_faults.cc disk_sites.cc disk_words.cc event.cc fault.cc fault_amnesia.cc fault_chronic.cc fault_clock.cc fault_disk.cc fault_kind.cc fault_plan.cc fault_sites.cc fault_tokens.cc fault_version.cc fiber.cc ledger.cc leak_guard.cc
             network.cc priorities.cc trace.cc world.cc)
 target_link_libraries(reel_sim PUBLIC reel_ports reel_wire PRIVATE PkgConfig::ZSTD Boost::context ${CMAKE_DL_LIBS})
 

@@ -102,6 +102,7 @@ void Faults::begin(std::size_t index) {
   if (is_rate(program.kind) || is_cut(program.kind)) apply_links();
   if (is_cut(program.kind)) break_cut_connections(index);
   if (program.kind == FaultKind::net_swizzle) swizzle(index);
+  if (program.kind == FaultKind::admin_revoke) revoke(index);
   if (is_clock_state(program.kind)) set_clock(program, true);
   if (program.kind == FaultKind::node_slow) {
     for (const io::NodeId node : subjects(program)) world_.slow_down(node, program.mean);
@@ -132,8 +133,10 @@ void Faults::end(std::size_t index) {
     for (const io::NodeId node : subjects(program)) world_.slow_down(node, {});
   }
   world_.record_fault(program.kind, io::NodeId(), program.id);
-  if (is_rate(program.kind) || is_cut(program.kind)) apply_links();
+  const bool revokes = program.kind == FaultKind::admin_revoke;
+  if (is_rate(program.kind) || is_cut(program.kind) || revokes) apply_links();
   if (is_disk_state(program.kind)) apply_disks();
+  if (revokes) give_new_token(program);
 }
 
 void Faults::plan_strike(std::size_t index) {
@@ -484,6 +487,7 @@ void Faults::apply_links() {
     if (!states_[i].active) continue;
     if (is_cut(programs_[i].kind)) apply_cut(i);
     if (is_rate(programs_[i].kind)) apply_rates(programs_[i]);
+    if (programs_[i].kind == FaultKind::admin_revoke) apply_revocation(i);
   }
   for (const auto& [from, to] : cut_for_good_) {
     world_.network().faults(world_.index_of(from), world_.index_of(to)).cut = true;
@@ -573,6 +577,7 @@ void Faults::heal(std::span<const io::NodeId> core) {
     const bool active = std::exchange(states_[i].active, false);
     if (active && programs_[i].kind == FaultKind::node_memory) hold(programs_[i], false);
     if (active && makes_forget(programs_[i].kind)) begin_to_forget(programs_[i], false);
+    if (active && programs_[i].kind == FaultKind::admin_revoke) give_new_token(programs_[i]);
   }
   for (std::size_t i = 0; i < swapped_.size(); ++i) swap_back(i);
   for (std::size_t i = 0; i < downgrades_.size(); ++i) upgrade_again(i);

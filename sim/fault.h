@@ -51,13 +51,13 @@ struct FaultProgram {
   // By kind. Partition and one-way partition: the near side; the far side is everybody else, and in a one-way
   // partition the near side is heard by nobody there. Partial partition: pairs that are cut, one after the
   // other. Isolate: those cut off. Swizzle: those cut off in this order, and back in a drawn one. Flaky link: its two
-  // ends. Otherwise: whose links or which machines; none means all of them.
+  // ends. Revoke: a client, and the nodes that are told, in this order. Otherwise: whose links or which machines; none means all of them.
   std::vector<io::NodeId> targets{};
   // Drop, duplicate, reorder, flaky link, corrupt: share of parcels; delay: share with a long tail; clock.wild: how much too
   // fast or slow; bandwidth: KiB a second; disk.full: sectors that are free when it begins.
   std::uint32_t permille = 0;
   // crash_loop: crashes during recovery, at most; disk.full: 0 making files fails, 1 overwriting too, 2 syncing too;
-  // clock.drift: parts per million.
+  // clock.drift: parts per million; admin.revoke: 0 the token is worth nothing, 1 it may still read.
   std::uint32_t count = 0;
   bool backward = false;  // clocks: behind, or slow
   // Delay, disk.latency: added; node.slow: what a step takes; clock.offset: wrong by; otherwise: between two strikes.
@@ -102,6 +102,8 @@ struct PlanOptions {
   io::Duration client_lease = io::seconds(1);  // a client that is silent for longer is taken for dead
   // Of the clients, those to whom that matters; if there are any, zombies are of them.
   std::vector<io::NodeId> lease_holders{};
+  // Of the clients, those that can bear being refused; without any, no token is revoked.
+  std::vector<io::NodeId> token_holders{};
 };
 
 struct FaultPlan {
@@ -192,7 +194,7 @@ class Faults {
     std::uint32_t skips = 0;  // that its moment is let pass
     std::uint64_t strikes = 0;
     bool refused = false;                             // amnesia: the ledger has refused it until now
-    std::vector<io::NodeId> out{};                    // net.swizzle: cut off now
+    std::vector<io::NodeId> out{};                    // net.swizzle: cut off now; admin.revoke: told
     std::map<std::uint32_t, std::uint32_t> passes{};  // of each site by each machine
   };
 
@@ -222,6 +224,10 @@ class Faults {
   void apply_disks();
   void swizzle(std::size_t index);
   void put_out(std::size_t index, io::NodeId node, bool out);
+  // fault_tokens.cc
+  void revoke(std::size_t index);
+  void apply_revocation(std::size_t index);
+  void give_new_token(const FaultProgram& program);
   // fault_sites.cc
   void watch_sites();
   std::optional<std::uint64_t> passes(std::size_t index, io::NodeId node, std::uint64_t site,

@@ -69,8 +69,9 @@ constexpr std::array<std::string_view, kFaultKinds> kNames{
     "node.retune",
     "disk.lost_file",
     "disk.denied",
+    "admin.revoke",
 };
-static_assert(static_cast<std::size_t>(FaultKind::disk_denied) + 1 == kFaultKinds);
+static_assert(static_cast<std::size_t>(FaultKind::admin_revoke) + 1 == kFaultKinds);
 }  // namespace
 
 std::string_view name_of(FaultKind kind) {
@@ -162,7 +163,7 @@ bool stops_nodes(FaultKind kind) {
   return (kind >= FaultKind::disk_rot && kind <= FaultKind::disk_rot_quorum) || makes_forget(kind) ||
          kind == FaultKind::node_upgrade || kind == FaultKind::disk_read_outage ||
          kind == FaultKind::disk_scratch || kind == FaultKind::disk_lost_file ||
-         kind == FaultKind::disk_denied || kind == FaultKind::node_retune;
+         kind == FaultKind::disk_denied || kind == FaultKind::node_retune || kind == FaultKind::admin_revoke;
 }
 
 bool makes_forget(FaultKind kind) {

@@ -80,8 +80,9 @@ enum class FaultKind : std::uint8_t {
   node_retune,
   disk_lost_file,
   disk_denied,
+  admin_revoke,
 };
-inline constexpr std::size_t kFaultKinds = 66;
+inline constexpr std::size_t kFaultKinds = 67;
 // Beyond what the ledger ever allows in bounded mode: only `--mode unbounded` has it.
 [[nodiscard]] constexpr bool only_unbounded(FaultKind kind) {
   return kind == FaultKind::disk_rot_quorum || kind == FaultKind::clock_wild;

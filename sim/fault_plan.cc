@@ -80,6 +80,7 @@ class PlanDraw {
   void fill_rate(FaultProgram& program, std::uint32_t number);
   void fill_cut(FaultProgram& program, std::uint32_t number);
   void fill_strikes(FaultProgram& program, std::uint32_t number);
+  void fill_revocation(FaultProgram& program, std::uint32_t number);
 
   Decisions& decisions_;
   const PlanOptions& options_;
@@ -363,7 +364,23 @@ void PlanDraw::fill_strikes(FaultProgram& program, std::uint32_t number) {
   }
 }
 
+// Half of the times the operator does not get as far as all nodes.
+void PlanDraw::fill_revocation(FaultProgram& program, std::uint32_t number) {
+  const std::uint64_t shortest = (200 * kMs) << range(program.kind, number, 12, 0, 3);
+  interval(program, number, shortest, 2 * shortest);
+  const std::vector<io::NodeId>& clients = options_.token_holders;
+  const std::vector<io::NodeId>& nodes = options_.nodes;
+  program.targets = {clients[range(program.kind, number, 5, 0, clients.size() - 1)]};
+  const std::uint64_t first = range(program.kind, number, 6, 0, nodes.size() - 1);
+  const std::uint64_t told =
+      coin(program.kind, number, 7, 0) ? nodes.size() : range(program.kind, number, 10, 1, nodes.size());
+  for (std::uint64_t i = 0; i < told; ++i) program.targets.push_back(nodes[(first + i) % nodes.size()]);
+  program.length = span_of(range(program.kind, number, 8, 5 * kMs, 100 * kMs));
+  program.count = static_cast<std::uint32_t>(range(program.kind, number, 9, 0, 1));
+}
+
 void PlanDraw::fill(FaultProgram& program, std::uint32_t number) {
+  if (program.kind == FaultKind::admin_revoke) return fill_revocation(program, number);
   if (is_rate(program.kind)) return fill_rate(program, number);
   if (is_cut(program.kind)) return fill_cut(program, number);
   if (strikes(program.kind)) return fill_strikes(program, number);
@@ -520,6 +537,7 @@ FaultPlan FaultPlan::draw(Decisions& decisions, const PlanOptions& options) {
     if (is_cut(kind) && options.nodes.size() + options.clients.size() < 2) continue;
     if (options.nodes.size() < nodes_needed_by(kind)) continue;
     if (strikes_clients(kind) && options.clients.empty()) continue;
+    if (kind == FaultKind::admin_revoke && options.token_holders.empty()) continue;
     for (std::uint32_t number = 0; number < draw.programs_of(kind); ++number) {
       FaultProgram program;
       program.id = ++id;

@@ -84,7 +84,7 @@ TEST(Faults, EveryKindFiresInItsIntervalOnly) {
       program.targets = {NodeId(1), NodeId(2)};
     }
     if (kind == FaultKind::net_isolate) program.targets = {NodeId(3)};
-    if (kind == FaultKind::net_swizzle) program.targets = kNodes;
+    if (kind == FaultKind::net_swizzle || kind == FaultKind::admin_revoke) program.targets = kNodes;
     if (kind == FaultKind::net_flaky_link) program.targets = {NodeId(1), NodeId(2)};
     if (kind == FaultKind::net_bandwidth) program.permille = 1;
     if (kind == FaultKind::node_slow) program.mean = io::milliseconds(2);
@@ -165,6 +165,38 @@ TEST(Faults, AZombieOutlivesItsLeaseAndSeldomKnows) {
   EXPECT_GT(aware, 0u);
   EXPECT_GT(unaware, aware);
   EXPECT_EQ(run.lives(), 5u);
+}
+
+TEST(Faults, ATokenIsRevokedNodeByNodeAndReplacedInTheEnd) {
+  // All nodes could learn of it at once, or those that are not told; a client that has given up could stay as it is when all heals.
+  const NodeId client(100);
+  for (const bool heals : {false, true}) {
+    FaultProgram program = program_of(FaultKind::admin_revoke, 100, 2100);
+    program.targets = {client, NodeId(4), NodeId(2)};
+    program.count = 1;
+    Cluster run(5, plan_of(program));
+    const auto told = [&] {
+      std::vector<NodeId> nodes = kNodes;
+      std::erase_if(nodes, [&](NodeId node) {
+        const LinkFaults& link =
+            run.world.network().faults(run.world.index_of(client), run.world.index_of(node));
+        return link.rights_left != io::Rights::read;
+      });
+      return nodes;
+    };
+    run.run_ms(500);
+    EXPECT_EQ(told(), std::vector{NodeId(4)});
+    run.run_ms(1500);
+    EXPECT_EQ(told(), (std::vector{NodeId(2), NodeId(4)}));
+    EXPECT_EQ(run.lives(), kNodes.size() + 2);
+    EXPECT_EQ(run.world.life(client), 1u);
+    std::vector<NodeId> core = kNodes;
+    core.push_back(client);
+    if (heals) run.faults.heal(core);
+    run.run_ms(heals ? 1 : 200);
+    EXPECT_TRUE(told().empty());
+    EXPECT_EQ(run.world.life(client), 2u);
+  }
 }
 
 TEST(Faults, HealingEndsWhatIsHeld) {
@@ -458,7 +490,8 @@ TEST(FaultPlan, SwarmSwitchesHalfTheKindsOff) {
     const FaultPlan plan = FaultPlan::draw(decisions, {.nodes = kNodes,
                                                        .clients = {NodeId(100), NodeId(101)},
                                                        .start = {},
-                                                       .end = io::Instant{20'000'000'000}});
+                                                       .end = io::Instant{20'000'000'000},
+                                                       .token_holders = {NodeId(100)}});
     std::set<FaultKind> kinds;
     std::set<std::uint32_t> ids;
     for (const FaultProgram& program : plan.programs) {

@@ -739,7 +739,7 @@ bool Network::deliver_call(Event& event) {
   const io::CallId id(++server.calls_taken);
   const auto client_life = static_cast<std::uint32_t>(event.b);
   server.taken.push_back({.id = id, .client = from, .client_life = client_life, .serial = event.a});
-  const io::Rights rights = world_.rights_at(from);
+  const io::Rights rights = faults(from, to).rights_left.value_or(world_.rights_at(from));
   world_.enter(world_.at_index(to), EventKind::call, event.digest,
                [&](io::Host& host) { host.on_call(id, rights, std::move(event.parcel)); });
   return true;

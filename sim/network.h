@@ -53,6 +53,8 @@ struct LinkFaults {
   io::Duration delay_mean;             // net.delay
   io::Duration tail_mean;              // of the rare long tail
   bool stream = false;                 // net.stream: messages are bytes, cut anywhere
+  // admin.revoke: calls have these in place of their machine's.
+  std::optional<io::Rights> rights_left;
   bool cut = false;
   FaultKind cut_kind{};       // which fault fires when the cut swallows something
   std::uint32_t program = 0;  // that cut it: fires once per program and link

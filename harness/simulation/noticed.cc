@@ -200,6 +200,7 @@ constexpr NoticeRule kRules[] = {
     {FaultKind::admin_snapshot, "group.saves_as_told", kNamesItsCause},
     {FaultKind::admin_truncate, "node.drops_history", kNamesItsCause},
     {FaultKind::admin_pause, "group.commits_paused", kNamesItsCause},
+    {FaultKind::admin_revoke, "client.shut_out", kNamesItsCause},
     {FaultKind::client_zombie, "group.member_expired"},
     {FaultKind::client_zombie, "group_reader.overslept", kNamesItsCause},
     {FaultKind::node_memory, "group.no_memory_for_an_append", kNamesItsCause},

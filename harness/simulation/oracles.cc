@@ -358,6 +358,11 @@ void Oracles::compare_states(std::span<const node::Node* const> nodes) {
   }
 }
 
+void Oracles::gave_up(NodeId client, const std::string& oracle, const std::string& why) {
+  if (why.contains("token") && may_be_shut_out_ && may_be_shut_out_(client)) return mark("client.shut_out");
+  complain(oracle, why);
+}
+
 void Oracles::complain(const std::string& oracle, const std::string& text) {
   if (violation_) return;
   complaint_ = oracle;

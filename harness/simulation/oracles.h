@@ -54,6 +54,10 @@ class Oracles final : public node::StepObserver {
   // A node is of a release that does not tell its peers the time.
   void excuse_times() { times_.excuse_times(); }
   void demand_leases() { reader_group_.demand_leases(); }
+  // Says which clients may be told now that they are unauthorized. Without it: none.
+  void allow_refusals(std::function<bool(NodeId)> may_be_shut_out) {
+    may_be_shut_out_ = std::move(may_be_shut_out);
+  }
   // Nothing of this session may ever commit: its calls are none.
   void forbid(SessionId session) { forbidden_ = session; }
 
@@ -105,6 +109,8 @@ class Oracles final : public node::StepObserver {
   // Replicas that have applied the same entries would save the same bytes. Digests do not tell: they are chains over what was applied,
   // and come back from a snapshot whatever else it has lost. O(all states).
   void compare_states(std::span<const node::Node* const> nodes);
+  // A client's library has given up, for this reason. That is a complaint, unless it names the token, and that is revoked.
+  void gave_up(NodeId client, const std::string& oracle, const std::string& why);
   // A client's own complaint (a damaged or skipping feed, a refusal that cannot be).
   void complain(const std::string& oracle, const std::string& text);
 
@@ -158,6 +164,7 @@ class Oracles final : public node::StepObserver {
   };
   std::vector<Machine> machines_;  // by partition; none: they have no machines
   std::function<void(std::string_view)> marked_;
+  std::function<bool(NodeId)> may_be_shut_out_;
   std::optional<model::Violation> violation_;
   std::string complaint_;  // keeps the name of a complaint alive
   std::uint64_t acknowledged_ = 0;

@@ -19,6 +19,7 @@ namespace {
 constexpr const char* kPeerToken = "peers";
 
 std::string token_of(io::Rights rights) { return "rights " + std::to_string(static_cast<int>(rights)); }
+std::string token_of(io::NodeId client) { return "client " + std::to_string(client.value); }
 std::string address_of(io::NodeId node) { return std::to_string(node.value); }
 kj::TimePoint point(io::Instant time) { return kj::origin<kj::TimePoint>() + time.ns * kj::NANOSECONDS; }
 
@@ -140,6 +141,9 @@ real::RpcServerOptions server_options(const RpcMachineOptions& machine) {
   for (std::uint8_t rights = 1; rights < 8; ++rights) {
     options.tokens.push_back({token_of(io::Rights{rights}), io::Rights{rights}});
   }
+  for (const auto& [client, rights] : machine.own_tokens) {
+    if (rights != io::Rights::none) options.tokens.push_back({token_of(client), rights});
+  }
   options.peer_token = kPeerToken;
   options.versions = machine.versions;
   for (const io::NodeId node : machine.nodes) options.members.push_back({node, address_of(node)});
@@ -153,13 +157,13 @@ real::RpcNetworkOptions network_options(const RpcMachineOptions& machine) {
   options.token = kPeerToken;
   options.seed = machine.streams.seed;
   options.versions = machine.versions;
-  options.framing = machine.checks_frames_to_peers ? real::Framing::checked : real::Framing::plain;
+  options.framing = machine.framing_to_peers;
   return options;
 }
 
 real::RpcRemoteOptions remote_options(const RpcMachineOptions& machine) {
   real::RpcRemoteOptions options;
-  options.token = token_of(machine.rights);
+  options.token = machine.holds_own_token ? token_of(machine.self) : token_of(machine.rights);
   options.seed = machine.streams.seed;
   options.versions = machine.versions;
   return options;

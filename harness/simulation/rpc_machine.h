@@ -12,12 +12,14 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string_view>
 #include <vector>
 
 #include "harness/simulation/byte_streams.h"
 #include "io/ports/host.h"
+#include "io/real/rpc_frame.h"
 #include "io/wire/versions.h"
 
 namespace reel::harness {
@@ -28,8 +30,11 @@ struct RpcMachineOptions {
   std::vector<io::NodeId> nodes;  // that can be dialled
   bool serves = false;            // it is one of them: it has peers and is called; else it calls
   io::Rights rights{};            // of the calls that it makes
+  // tokens.h: it logs in with one that is no other client's; and what such are worth here, by client.
+  bool holds_own_token = false;
+  std::map<io::NodeId, io::Rights> own_tokens;
   wire::Versions versions = wire::kVersions;
-  bool checks_frames_to_peers = true;  // those to and from clients are checked in any case
+  real::Framing framing_to_peers = real::Framing::checked;  // clients' frames are checked in any case
   ByteStreamOptions streams;
 };
 

@@ -13,6 +13,7 @@
 #include "harness/simulation/service_watch.h"
 #include "harness/simulation/state_contents.h"
 #include "harness/simulation/stopping.h"
+#include "harness/simulation/tokens.h"
 #include "harness/simulation/workloads/bank_operation.h"
 #include "io/wire/limits.h"
 
@@ -113,6 +114,7 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   faults_ = std::make_unique<sim::Faults>(world(), ledger_, draw_plan());
   faults_->set_mischief(mischief_.get());
   if (std::ranges::none_of(faults_->plan().programs, voids_leases)) oracles().demand_leases();
+  oracles().allow_refusals([this](NodeId client) { return may_be_shut_out(world(), client, shape_.rpc); });
 }
 
 Simulation::~Simulation() {
@@ -126,7 +128,9 @@ RpcMachineOptions Simulation::rpc_machine(NodeId id) {
   machine.nodes = voters_;
   machine.serves = id.value <= voters_.size();
   machine.versions = versions_of_life(world(), faults_->plan(), id, machine.serves);
-  machine.checks_frames_to_peers = !shape_.plain_frames;
+  machine.holds_own_token = !machine.serves && holds_own_token(world(), *faults_, id);
+  if (machine.serves) machine.own_tokens = own_tokens_at(world(), faults_->plan(), id);
+  if (shape_.plain_frames) machine.framing_to_peers = real::Framing::plain;
   machine.streams.seed = world().decisions().bits(key(Drawn::streams, id, world().life(id)));
   machine.streams.reached = [this](std::string_view mark) { reached(mark); };
   if (machine.serves && machine.versions.newest < wire::kTellsTime) oracles().excuse_times();
@@ -261,6 +265,7 @@ sim::FaultPlan Simulation::draw_plan() {
   plan.moment_skips_max = moment_skips_max();
   if (shape_.group_members > 0) plan.client_lease = shape_.group_patience;
   plan.lease_holders = members_;
+  plan.token_holders = library_users_;
   if (options_.workload == Workload::overload)
     plan.calm_permille = 500;  // only they say what load alone does
   if (options_.setting == Setting::harsh) {
@@ -423,16 +428,22 @@ void Simulation::reached(std::string_view mark) {
   if (mark == "node.hands_over" || mark == "group.transfer_ordered") handed_over_ = world().time();
   noticed_->marked(mark, world().time(), is_deliberate(mark));
   // Here every peer and every client is a correct one, and checksums stand between them.
-  const bool garbage =
-      mark == "node.refused_call" && world().counters()[sim::FaultKind::client_garbage].fired > 0;
+  const bool is_refused_for_nothing = mark == "node.refused_call" && !is_a_token_revoked() &&
+                                      world().counters()[sim::FaultKind::client_garbage].fired == 0;
   if (mark == "raft.malformed_message" || mark == "node.refused_message" ||
-      mark == "wire.beyond_the_version" || (mark == "node.refused_call" && !garbage)) {
+      mark == "wire.beyond_the_version" || is_refused_for_nothing) {
     oracles().complain("protocol",
                        "a node was sent what no correct peer or client sends (" + std::string(mark) + ")");
   }
 }
 
+bool Simulation::is_a_token_revoked() const {
+  return std::ranges::any_of(library_users_,
+                             [this](NodeId client) { return may_be_shut_out(world(), client, false); });
+}
+
 bool Simulation::is_deliberate(std::string_view mark) const {
+  if (mark == "node.refused_call") return is_a_token_revoked();
   if (mark.starts_with("group.duplicate_")) {
     return shape_.lock_clients > 0 || shape_.bank_clients > 0 || shape_.list_clients > 0 ||
            shape_.view_clients > 0;

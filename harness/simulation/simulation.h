@@ -199,6 +199,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void lost_its_state(NodeId node);
   void stopped(NodeId node, const node::Stop& stop);
   void reached(std::string_view mark);
+  bool is_a_token_revoked() const;
   // No fault has to be behind this mark: what the run itself does on purpose reaches it.
   bool is_deliberate(std::string_view mark) const;
   sim::FaultPlan draw_plan();
@@ -298,7 +299,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;
   std::vector<NodeId> clients_;
-  std::vector<Asker> askers_;  // those that take part
+  std::vector<NodeId> library_users_;  // of them, those that have a Conduct
+  std::vector<Asker> askers_;          // those that take part
   std::vector<NodeId> core_;
   std::vector<NodeId> partly_cut_;  // from it; while there are any, clients are judged, and replicas are not
   std::set<NodeId> without_disk_;   // whoever runs them makes them a new one before they start again

@@ -402,6 +402,7 @@ void Simulation::add_client(NodeId id, std::optional<Conduct> conduct, sim::Host
   if (conduct) {
     conduct->nodes = voters_.size();
     excuse(*conduct, rare_);
+    library_users_.push_back(id);
   }
   sim::MachineOptions machine;
   machine.id = id;

@@ -183,9 +183,11 @@ void Appender::on_error(Chunk& chunk, const CallError& error, const io::Now& now
       untouched_ = false;
       ++repeats_.unavailable;
       return fall_back(NodeId(), error.retry_after, now, out);
+    case ErrorCode::unauthorized:
+      untouched_ = untouched_ && options_.is_new;  // each node has its own tokens: another may take a copy
+      break;
     case ErrorCode::too_large:
     case ErrorCode::expired:
-    case ErrorCode::unauthorized:
     case ErrorCode::no_such_partition:
     case ErrorCode::malformed:
     case ErrorCode::no_such_reader_group:

@@ -75,8 +75,8 @@ class Appender {
   // Set when going on makes no sense (unauthorized, no such partition, expired): nothing is sent any more.
   const std::optional<CallError>& failure() const { return failure_; }
   // No call of this appender can have reached the log: each was refused as a whole by a node that had done nothing with
-  // it. An answer that did not come, and "not the leader" of a node that may have lost its leadership meanwhile, leave
-  // that open.
+  // it. An answer that did not come, "not the leader" of a node that may have lost its leadership meanwhile, and an append
+  // that is unauthorized at one node, leave that open.
   bool untouched() const { return untouched_; }
   // What its calls say, and whoever repeats one of them has to.
   Index opened() const { return options_.opened; }

@@ -248,6 +248,22 @@ TEST(Appender, IsTouchedByWhateverMayHaveReachedTheLog) {
   }
 }
 
+// One without rights could be left in doubt; one that loses them, be sure of what another node may still commit.
+TEST(Appender, IsUntouchedByARefusedTokenOnlyBeforeItsFirstAppend) {
+  for (const bool is_new : {true, false}) {
+    AppenderOptions with = options();
+    with.is_new = is_new;
+    Appender appender(with);
+    Calls calls;
+    AppendResult outcomes;
+    appender.submit({});
+    appender.pump(at(0), calls);
+    appender.on_reply(calls.calls().at(0).call, error(ErrorCode::unauthorized), at(1), calls, outcomes);
+    EXPECT_TRUE(appender.failure().has_value());
+    EXPECT_EQ(appender.untouched(), is_new);
+  }
+}
+
 FeedResult feed_of(std::uint64_t first_id, std::uint32_t count, std::uint64_t high_water,
                    bool damaged = false) {
   std::vector<std::byte> block;

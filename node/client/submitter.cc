@@ -217,7 +217,6 @@ void Submitter::refused(SubmitId id, Request& request, const Refusal& refusal, c
   }
   drop_record(request);
   request.exposed = false;
-  request.repeated = false;
   request.needs = view_behind(refusal);
   high_water_ = std::max(high_water_, request.needs + 1);
   request.due = now.monotonic + backoff(options_.retry_min, options_.retry_max, request.refusals - 1,
@@ -600,12 +599,6 @@ void Submitter::on_error(const Sent& sent, const CallError& error, const io::Now
     case ErrorCode::no_common_version:
     case ErrorCode::no_such_partition: break;
   }
-  // This call was not taken; an earlier copy may have been, and so may the append that a resolve asks about.
-  for (const SubmitId id : sent.submits) {
-    const auto found = requests_.find(id);
-    if (sent.what == Sent::What::append && found != requests_.end() && !found->second.repeated)
-      found->second.exposed = false;
-  }
   fail(error, out);
 }
 
@@ -645,6 +638,7 @@ void Submitter::reject(const Sent& sent, const CallError& error, const io::Now& 
   }
 }
 
+// What was sent is unknown, even if this was its only call: each node has its own tokens, and another may take a copy.
 void Submitter::fail(const CallError& error, Calls& out) {
   failure_ = error;
   for (const auto& [call, sent] : calls_) out.cancel(call);
@@ -667,7 +661,6 @@ void Submitter::lose(const Sent& sent, NodeId hint, io::Duration at_least, const
     const auto found = requests_.find(id);
     if (found == requests_.end()) continue;
     Request& request = found->second;
-    request.repeated = true;
     if (request.state == State::sent) {
       request.state = State::ready;
       ready_.emplace(request.number, id);

@@ -20,7 +20,7 @@
 //
 // Failures: nodes that do not lead, do not answer or are overloaded are asked again, others in turn, with pauses, until the
 // deadline; then the request is resolved. A node is left with all its calls at once, so a silent one costs one timeout.
-// Unauthorized and no_such_partition end everything (failure()).
+// Unauthorized and no_such_partition end everything (failure()): what was sent and not answered is unknown, all else has failed.
 //
 // Cost: O(log outstanding) a submit and an attempt, one copy of its bytes.
 #pragma once
@@ -197,9 +197,8 @@ class Submitter {
     Index opened;
     std::vector<std::byte> record;
     bool exposed =
-        false;  // a copy of the record may be on its way: only the cluster knows what becomes of it
-    bool repeated = false;       // the record was in a call that was lost
-    bool alone = false;          // in a call of its own: some call with it was called malformed
+        false;           // a copy of the record may be on its way: only the cluster knows what becomes of it
+    bool alone = false;  // in a call of its own: some call with it was called malformed
     std::uint32_t attempts = 0;  // executions
     std::uint32_t refusals = 0;
     std::optional<Refusal> refusal;

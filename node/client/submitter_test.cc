@@ -438,13 +438,22 @@ TEST(Submitter, RefusesWhatIsTooLargeItself) {
   EXPECT_EQ(outcome.error->code, ErrorCode::too_large);
 }
 
-// A client without rights could ask for ever; and what it was refused is certain.
+// Its token may be taken from one node after the other, and a copy of its call commit at the next.
+TEST(Submitter, IsUnknownWhenOneNodeRefusesItsToken) {
+  Bench bench;
+  bench.submit();
+  bench.open();
+  bench.reply(bench.pump(1).at(0), error(ErrorCode::unauthorized), 2);
+  EXPECT_EQ(bench.only_outcome().kind, Kind::unknown);
+}
+
+// A client without rights could ask for ever, or be left in doubt about what it has never sent.
 TEST(Submitter, EndsEverythingWhenGoingOnMakesNoSense) {
   Bench bench;
   bench.submit();
   bench.submit();
-  bench.open();
   const auto sent = bench.pump(1);
+  ASSERT_TRUE(std::holds_alternative<ResolveCall>(sent.at(0).body)) << "it opens its session";
   bench.reply(sent[0], error(ErrorCode::unauthorized), 2);
   const auto outcomes = bench.submitter.take_outcomes();
   ASSERT_EQ(outcomes.size(), 2u);

@@ -232,7 +232,7 @@ void BankProgram::end(const client::SubmitOutcome& outcome) {
       if (outcome.sequence.value > 0) oracles_.burned(kBankGroup, outcome.session, outcome.sequence);
       break;
     case Kind::failed:
-      oracles_.complain("client-refused", "a submit was refused: " + outcome.error->text);
+      oracles_.gave_up(plan_.self, "client-refused", "a submit was refused: " + outcome.error->text);
       break;
     case Kind::unknown: told = model::BankOutcome::unknown; break;
   }

@@ -84,6 +84,7 @@ class MemberProgram final : public io::Host {
 
   void join() {
     repeats_ = {};
+    is_refused_ = false;
     by_hand_ = choices_.one_in(2);
     fails_ = choices_.one_in(4);
     slow_ = by_hand_ && plan_.moves_max > 0 && choices_.one_in(2);
@@ -105,7 +106,12 @@ class MemberProgram final : public io::Host {
       if (plan_.habits->reenters()) return let_go_on(group);
       shares_.at(group).stopped = true;
     };
-    options.on_failed = [this](const std::string& why) { oracles_.complain("group-refused", why); };
+    options.on_failed = [this](const std::string& why) {
+      oracles_.gave_up(plan_.self, "group-refused", why);
+      if (std::exchange(is_refused_, true) || !shares_.empty())
+        oracles_.complain("group-order",
+                          "a member is told twice that it has failed, or before it has lost its shares");
+    };
     options.patience = plan_.patience;
     options.report_delay = plan_.report_delay;
     options.bytes_total = 4096;
@@ -119,6 +125,7 @@ class MemberProgram final : public io::Host {
       oracles_.mark("group_reader.share_lost");
       return;
     }
+    if (is_refused_) oracles_.complain("group-order", "a member that has failed gains a share");
     const MemberId self = client_->membership(kReaderGroup)->self();
     if (std::exchange(member_, self) != self) oracles_.mark("group_reader.retired");
     shares_[change.group] = {change.epoch, change.next, change.next};
@@ -238,6 +245,7 @@ class MemberProgram final : public io::Host {
   io::Instant busy_until_{INT64_MIN};
   io::Instant answered_at_;  // a report, the last time
   bool leaving_ = false;
+  bool is_refused_ = false;
   std::optional<io::Instant> comes_at_;  // of a guest that is away
   io::Instant goes_at_ = io::kNever;
   RepeatMarks repeats_;

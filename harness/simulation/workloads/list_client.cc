@@ -149,7 +149,7 @@ void ListProgram::end(const client::SubmitOutcome& outcome) {
     case Kind::committed: memory_.history.committed(order.attempts.back(), plan_.clock()); break;
     case Kind::failed:
       if (outcome.error->code != ErrorCode::too_large || order.bytes <= plan_.bytes_taken)
-        oracles_.complain("client-refused", "a submit was refused: " + outcome.error->text);
+        oracles_.gave_up(plan_.self, "client-refused", "a submit was refused: " + outcome.error->text);
       [[fallthrough]];
     case Kind::conflict:
     case Kind::stale:

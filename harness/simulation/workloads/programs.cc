@@ -129,9 +129,9 @@ void AppendProgram::on_committed(const std::vector<CommittedRun>& runs) {
 void AppendProgram::on_progress() {
   repeats_.tell(appender()->repeats(), oracles_);
   if (appender()->failure()) {
-    oracles_.complain("client-refused", std::string("an append ended with ") +
-                                            name_of(appender()->failure()->code) + ": " +
-                                            appender()->failure()->text);
+    oracles_.gave_up(self_, "client-refused",
+                     std::string("an append ended with ") + name_of(appender()->failure()->code) + ": " +
+                         appender()->failure()->text);
     return;
   }
   if (plan_.think_mean.ns == 0) submit_burst();
@@ -205,7 +205,7 @@ void FeedProgram::on_progress() {
     oracles_.truncated(group_, self_, reader.next(), plan_.reader.from_time, *begins);
     return read_from(*begins);
   }
-  if (reader.failure()) return oracles_.complain("feed", *reader.failure());
+  if (reader.failure()) return oracles_.gave_up(self_, "feed", *reader.failure());
   if (selects()) {
     oracles_.passed(group_, self_, reader.next());
     memory_.position = std::max(memory_.position, reader.next());

@@ -48,15 +48,23 @@ class StreamProgram final : public client::Driver {
     const auto& failure = appender()->failure();
     if (!failure && (bursts_ > 0 || appender()->outstanding() > 0)) return;
     if (failure && failure->code != ErrorCode::expired)
-      return oracles_.complain("client-refused", "a stream was refused: " + failure->text);
+      oracles_.gave_up(plan_.self, "client-refused", "a stream was refused: " + failure->text);
+    if (failure && appender()->untouched()) say_that_nothing_commits();
     if (appender()->opened() > Index()) oracles_.mark("client.stream_opened_late");
-    if (failure) oracles_.mark("client.stream_expired");
+    if (failure && failure->code == ErrorCode::expired) oracles_.mark("client.stream_expired");
     ++memory_.operations.ended;
     begin_stream();
   }
 
  private:
   void think() { set_alarm(ports().clock.now().monotonic + choices_.pause(plan_.think_mean)); }
+
+  // As `reel append` does.
+  void say_that_nothing_commits() {
+    oracles_.mark("client.stream_untouched");
+    for (Sequence sequence(1); sequence <= appender()->last_submitted(); ++sequence)
+      oracles_.burned(plan_.appender.group, plan_.appender.session, sequence);
+  }
 
   void begin_stream() {
     if (memory_.operations.begun >= plan_.streams) return set_alarm(io::kNever);

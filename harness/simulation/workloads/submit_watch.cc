@@ -56,7 +56,8 @@ bool SubmitWatch::is_explained(const client::SubmitOutcome& outcome, io::Instant
              (is_unknown ? std::min({deadline_, cancelled_at_, rejected_at_}) + options_.grace : deadline_);
     case Ending::cancelled: return !is_unknown && now >= cancelled_at_;
     case Ending::expired: return is_unknown && outcome.error && outcome.error->code == ErrorCode::expired;
-    case Ending::refused: return now >= rejected_at_;
+    case Ending::refused:
+      return now >= rejected_at_ || (outcome.error && outcome.error->code == ErrorCode::unauthorized);
   }
   return false;
 }

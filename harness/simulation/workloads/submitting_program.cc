@@ -111,8 +111,11 @@ void SubmittingProgram::on_submitted(const client::SubmitOutcome& outcome) {
 
 void SubmittingProgram::on_progress() {
   repeats_.tell(submitter()->repeats(), oracles_);
-  if (readers().front()->failure()) oracles_.complain("feed", *readers().front()->failure());
-  if (submitter()->failure()) oracles_.complain("client-refused", submitter()->failure()->text);
+  if (readers().front()->failure()) oracles_.gave_up(plan_.self, "feed", *readers().front()->failure());
+  if (!submitter()->failure()) return;
+  oracles_.gave_up(plan_.self, "client-refused", submitter()->failure()->text);
+  if (!open_.empty())
+    oracles_.complain("submit-outcome", "a submitter that has given up leaves a submit open");
 }
 
 }  // namespace reel::harness

@@ -107,7 +107,7 @@ class ViewProgram final : public io::Host {
     std::map<TxnId, std::uint64_t> digests;
     std::set<TxnId> skips;
     bool unmounting = false;
-    std::optional<TxnId> goes_on_at;  // it has failed, since history is dropped
+    std::optional<TxnId> goes_on_at;  // it has failed: history is dropped, or its token revoked
   };
   struct Order {
     GroupId group;
@@ -336,8 +336,12 @@ void ViewProgram::on_stopped(GroupId group, const client::ViewState& state) {
   View& view = views_[group];
   if (state.next != view.next) complain("view-poison", "a view stopped elsewhere than at its poison");
   if (state.status != client::ViewState::Status::failed) return oracles_.mark("client.view_stopped");
-  if (!state.history_begins) return complain("feed", state.why);
   if (view.goes_on_at) complain("view-order", "a view is told twice that it has failed");
+  if (!state.history_begins) {
+    oracles_.gave_up(plan_.self, "feed", state.why);
+    view.goes_on_at = view.next;
+    return;
+  }
   oracles_.mark("client.view_is_overtaken");
   oracles_.truncated(group, plan_.self, state.next, 0, *state.history_begins);
   view.goes_on_at = state.history_begins;
@@ -599,7 +603,7 @@ void ViewProgram::query(GroupId group) {
       oracles_.mark("client.queried");
       oracles_.answered(call, before, *answer);
     } else if (answer.error().code != ErrorCode::deadline_exceeded) {
-      complain("client-refused", "a query was refused: " + answer.error().text);
+      oracles_.gave_up(plan_.self, "client-refused", "a query was refused: " + answer.error().text);
     }
   });
 }
@@ -779,7 +783,7 @@ void ViewProgram::on_failed(std::uint64_t number, const client::SubmitOutcome& o
   const bool refused = outcome.kind == Kind::conflict || outcome.kind == Kind::stale;
   if (refused && outcome.refused == outcome.attempts) check_refusal(order, *outcome.refusal);
   if (outcome.kind == Kind::failed)
-    complain("client-refused", "a submit was refused: " + outcome.error->text);
+    oracles_.gave_up(plan_.self, "client-refused", "a submit was refused: " + outcome.error->text);
   // It was told that this request never commits.
   const bool never = outcome.kind != Kind::unknown && outcome.sequence.value > 0;
   if (never) oracles_.burned(order.group, outcome.session, outcome.sequence);
