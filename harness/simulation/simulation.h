@@ -251,6 +251,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void widen_core();
   std::uint32_t kib_per_second_min() const;
   TxnId next_id_at(NodeId node, GroupId group) const;
+  TxnId progress_at(NodeId node, GroupId group) const;
   std::uint64_t work_done() const;
   std::map<Party, std::uint64_t> unfinished() const;
   bool everybody_moves(io::Duration span);

@@ -277,12 +277,18 @@ TxnId Simulation::next_id_at(NodeId node, GroupId id) const {
   return group == nullptr ? TxnId() : group->state().next_id();
 }
 
+// One that catches up applies nothing until all history has come, which over a slow link takes minutes: each whole segment counts.
+TxnId Simulation::progress_at(NodeId node, GroupId group) const {
+  const segments::Archive* history = history_of(driver(node), group);
+  return std::max(next_id_at(node, group), history == nullptr ? TxnId() : history->reach(group).next_id);
+}
+
 // Changes whenever a client or a replica of the core gets further. Elections do not change it.
 std::uint64_t Simulation::work_done() const {
   std::uint64_t sum = requests_ended();
   for_each_following_client([&sum](const Party&, TxnId next) { sum += next.value; });
   for (GroupId group(1); group.value <= total_; ++group) {
-    for (const NodeId node : core_) sum += next_id_at(node, group).value;
+    for (const NodeId node : core_) sum += progress_at(node, group).value;
   }
   return sum;
 }
@@ -295,13 +301,17 @@ std::map<Simulation::Party, std::uint64_t> Simulation::unfinished() const {
     if (!progress.is_done()) parties[{asker.name, asker.client.value}] = progress.ended;
   }
   if (!operator_done()) parties[{"the operator"}] = answered_to_operator();
-  const auto follows = [&](const Party& party, TxnId next) {
-    const auto is_ahead = [&](NodeId node) { return next < next_id_at(node, party.group); };
-    if (std::ranges::any_of(core_, is_ahead)) parties[party] = next.value;
+  const auto is_behind = [this](GroupId group, TxnId next) {
+    return std::ranges::any_of(core_, [&](NodeId node) { return next < next_id_at(node, group); });
   };
-  for_each_following_client(follows);
+  for_each_following_client([&](const Party& party, TxnId next) {
+    if (is_behind(party.group, next)) parties[party] = next.value;
+  });
   for (GroupId group(1); group.value <= total_; ++group) {
-    for (const NodeId node : core_) follows({"a replica", node.value, group}, next_id_at(node, group));
+    for (const NodeId node : core_) {
+      if (is_behind(group, next_id_at(node, group)))
+        parties[{"a replica", node.value, group}] = progress_at(node, group).value;
+    }
   }
   return parties;
 }
