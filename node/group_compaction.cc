@@ -159,8 +159,8 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
   }
 }
 
-// The log begins behind the oldest snapshot that is kept, of those not known to be damaged. Whoever holds up the whole journal keeps no more than it must.
-// What history lacks stays until it is mended; if the journal has no room for it, until the mender has tried.
+// The log begins behind the oldest snapshot that is kept, of those not known to be damaged. Whoever holds up the whole journal keeps
+// no more than it must. What history lacks stays until it is mended; if the journal has no room for it, until the mender has tried.
 void Group::choose_front(bool newest, Context& context) {
   if (front_) return;
   auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);

@@ -51,7 +51,8 @@ struct FaultProgram {
   // By kind. Partition and one-way partition: the near side; the far side is everybody else, and in a one-way
   // partition the near side is heard by nobody there. Partial partition: pairs that are cut, one after the
   // other. Isolate: those cut off. Swizzle: those cut off in this order, and back in a drawn one. Flaky link: its two
-  // ends. Revoke: a client, and the nodes that are told, in this order. Otherwise: whose links or which machines; none means all of them.
+  // ends. Revoke: a client, and the nodes that are told, in this order. Otherwise: whose links or which machines; none
+  // means all of them.
   std::vector<io::NodeId> targets{};
   // Drop, duplicate, reorder, flaky link, corrupt: share of parcels; delay: share with a long tail; clock.wild: how much too
   // fast or slow; bandwidth: KiB a second; disk.full: sectors that are free when it begins.

@@ -364,7 +364,7 @@ void PlanDraw::fill_strikes(FaultProgram& program, std::uint32_t number) {
   }
 }
 
-// Half of the times the operator does not get as far as all nodes.
+// Often the operator does not get as far as all nodes.
 void PlanDraw::fill_revocation(FaultProgram& program, std::uint32_t number) {
   const std::uint64_t shortest = (200 * kMs) << range(program.kind, number, 12, 0, 3);
   interval(program, number, shortest, 2 * shortest);

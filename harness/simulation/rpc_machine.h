@@ -30,9 +30,8 @@ struct RpcMachineOptions {
   std::vector<io::NodeId> nodes;  // that can be dialled
   bool serves = false;            // it is one of them: it has peers and is called; else it calls
   io::Rights rights{};            // of the calls that it makes
-  // tokens.h: it logs in with one that is no other client's; and what such are worth here, by client.
-  bool holds_own_token = false;
-  std::map<io::NodeId, io::Rights> own_tokens;
+  bool holds_own_token = false;   // it logs in with one that can be revoked (tokens.h)
+  std::map<io::NodeId, io::Rights> own_tokens;  // what those are worth here, by client
   wire::Versions versions = wire::kVersions;
   real::Framing framing_to_peers = real::Framing::checked;  // clients' frames are checked in any case
   ByteStreamOptions streams;

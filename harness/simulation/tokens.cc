@@ -1,6 +1,8 @@
 #include "harness/simulation/tokens.h"
 
 #include <algorithm>
+#include <optional>
+#include <vector>
 
 namespace reel::harness {
 namespace {

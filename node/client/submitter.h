@@ -196,9 +196,9 @@ class Submitter {
     Number number;
     Index opened;
     std::vector<std::byte> record;
-    bool exposed =
-        false;           // a copy of the record may be on its way: only the cluster knows what becomes of it
-    bool alone = false;  // in a call of its own: some call with it was called malformed
+    // A copy of the record may be on its way: only the cluster knows what becomes of it.
+    bool exposed = false;
+    bool alone = false;          // in a call of its own: some call with it was called malformed
     std::uint32_t attempts = 0;  // executions
     std::uint32_t refusals = 0;
     std::optional<Refusal> refusal;
