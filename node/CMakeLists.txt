@@ -22,7 +22,7 @@ reel_test(node_test admission_test.cc archive_pace_test.cc clock_signs_test.cc c
                     peer_lives_test.cc quorum_clock_test.cc rare_test.cc restoring_test.cc
                     retention_test.cc saving_test.cc state_machine_test.cc state_snapshot_test.cc device_check_test.cc
                     rights_test.cc partial_partition_test.cc late_appends_test.cc mending_tries_test.cc
-                    alarms_test.cc LIBS reel_node)
+                    alarms_test.cc catch_up_test.cc mender_test.cc LIBS reel_node)
 add_executable(node_state_snapshot_benchmark state_snapshot_benchmark.cc)
 target_link_libraries(node_state_snapshot_benchmark PRIVATE reel_state)
 add_executable(node_partitions_benchmark partitions_benchmark.cc)
