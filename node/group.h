@@ -546,6 +546,8 @@ class Group {
   void begin_mending(const Mending& what, Context& context);
   void look_for_damage(Context& context);
   std::vector<segments::FileName> damaged_snapshots(const Context& context) const;
+  // As far as is known; the oldest first.
+  std::vector<segments::Summary> whole_snapshots(const Context& context) const;
   bool is_empty_and_gone(const segments::Damage& damage, const Context& context) const;
   const char* why_needless(const segments::Damage& damage, const Context& context) const;
   void remove_needless_damage(Context& context);

@@ -163,9 +163,7 @@ void Group::keep_sealed(const std::vector<segments::Seal>& sealed, Context& cont
 // no more than it must. What history lacks stays until it is mended; if the journal has no room for it, until the mender has tried.
 void Group::choose_front(bool newest, Context& context) {
   if (front_) return;
-  auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
-  for (const segments::FileName& damaged : damaged_snapshots(context))
-    std::erase_if(snapshots, [&](const segments::Summary& one) { return one.name() == damaged; });
+  const auto snapshots = whole_snapshots(context);
   const std::size_t kept = newest ? 1 : states_kept(snapshots);
   if (snapshots.size() < kept) return;
   const segments::Summary& front = snapshots[snapshots.size() - kept];

@@ -292,17 +292,22 @@ std::vector<segments::FileName> Group::damaged_snapshots(const Context& context)
   return damaged;
 }
 
+std::vector<segments::Summary> Group::whole_snapshots(const Context& context) const {
+  auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
+  for (const segments::FileName& damaged : damaged_snapshots(context))
+    std::erase_if(snapshots, [&](const segments::Summary& one) { return one.name() == damaged; });
+  return snapshots;
+}
+
 // One is enough to start with, unless it was brought from elsewhere and the log does not reach it, or the log is about to leave it
 // behind. If none is whole, the state is saved anew first.
 void Group::give_up_damaged_snapshots(Context& context) {
   const std::vector<segments::FileName> damaged = damaged_snapshots(context);
   if (damaged.empty()) return;
-  const auto snapshots = context.archive.files(id_, segments::FileKind::snapshot);
   const Index base = front_ ? front_->last.index : core_.base().index;
   const Index reached = std::min(state_.applied(), core_.durable_index());
-  saves_anew_ = std::ranges::none_of(snapshots, [&](const segments::Summary& one) {
-    return one.end.entry.index >= base && one.end.entry.index <= reached &&
-           std::ranges::find(damaged, one.name()) == damaged.end();
+  saves_anew_ = std::ranges::none_of(whole_snapshots(context), [&](const segments::Summary& one) {
+    return one.end.entry.index >= base && one.end.entry.index <= reached;
   });
   if (saves_anew_) return;
   // One that the disk has not let go of comes back as unreadable. Only then a pause: other damage has to wait for its end, too.
