@@ -426,10 +426,14 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
 
 void Simulation::reached(std::string_view mark) {
   if (mark == "node.hands_over" || mark == "group.transfer_ordered") handed_over_ = world().time();
-  noticed_->marked(mark, world().time(), is_deliberate(mark));
+  const bool is_refusal = mark == "node.refused_call";
+  const bool is_for_a_token = is_refusal && std::ranges::any_of(library_users_, [this](NodeId id) {
+                                return is_revoked(world(), id);
+                              });
+  noticed_->marked(mark, world().time(), is_for_a_token || is_deliberate(mark));
   // Here every peer and every client is a correct one, and checksums stand between them.
-  const bool is_refused_for_nothing = mark == "node.refused_call" && !is_a_token_revoked() &&
-                                      world().counters()[sim::FaultKind::client_garbage].fired == 0;
+  const bool is_refused_for_nothing =
+      is_refusal && !is_for_a_token && world().counters()[sim::FaultKind::client_garbage].fired == 0;
   if (mark == "raft.malformed_message" || mark == "node.refused_message" ||
       mark == "wire.beyond_the_version" || is_refused_for_nothing) {
     oracles().complain("protocol",
@@ -437,13 +441,7 @@ void Simulation::reached(std::string_view mark) {
   }
 }
 
-bool Simulation::is_a_token_revoked() const {
-  return std::ranges::any_of(library_users_,
-                             [this](NodeId client) { return may_be_shut_out(world(), client, false); });
-}
-
 bool Simulation::is_deliberate(std::string_view mark) const {
-  if (mark == "node.refused_call") return is_a_token_revoked();
   if (mark.starts_with("group.duplicate_")) {
     return shape_.lock_clients > 0 || shape_.bank_clients > 0 || shape_.list_clients > 0 ||
            shape_.view_clients > 0;

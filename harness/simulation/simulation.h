@@ -199,7 +199,6 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void lost_its_state(NodeId node);
   void stopped(NodeId node, const node::Stop& stop);
   void reached(std::string_view mark);
-  bool is_a_token_revoked() const;
   // No fault has to be behind this mark: what the run itself does on purpose reaches it.
   bool is_deliberate(std::string_view mark) const;
   sim::FaultPlan draw_plan();

@@ -29,18 +29,24 @@ std::map<io::NodeId, io::Rights> own_tokens_at(sim::World& world, const sim::Fau
   for (const io::NodeId client : world.machines(sim::MachineRole::client)) {
     if (std::ranges::none_of(plan.programs, [&](const auto& program) { return revokes(program, client); }))
       continue;
-    tokens[client] = rights_left(world, client, node).value_or(io::Rights::read | io::Rights::append);
+    tokens[client] = rights_left(world, client, node).value_or(sim::MachineOptions().rights);
   }
   return tokens;
 }
 
+bool is_revoked(sim::World& world, io::NodeId client) {
+  return std::ranges::any_of(world.machines(sim::MachineRole::node),
+                             [&](io::NodeId node) { return rights_left(world, client, node).has_value(); });
+}
+
 bool may_be_shut_out(sim::World& world, io::NodeId client, bool rpc) {
+  if (!rpc) return is_revoked(world, client);
   const std::vector<io::NodeId> nodes = world.machines(sim::MachineRole::node);
   std::size_t refuse_its_login = 0;
   for (const io::NodeId node : nodes) {
     const std::optional<io::Rights> left = rights_left(world, client, node);
     if (!left) continue;
-    if (!rpc || *left != io::Rights::none) return true;
+    if (*left != io::Rights::none) return true;
     ++refuse_its_login;
   }
   return refuse_its_login > nodes.size() / 2;

@@ -15,6 +15,8 @@ namespace reel::harness {
 // By client, for a life of the node that begins now; Rights::none: it does not know that token.
 [[nodiscard]] std::map<io::NodeId, io::Rights> own_tokens_at(sim::World& world, const sim::FaultPlan& plan,
                                                              io::NodeId node);
+// At some node, now.
+[[nodiscard]] bool is_revoked(sim::World& world, io::NodeId client);
 // Whether the client may be told that it is unauthorized. One node can say so; but one that refuses its login over RPC is as good as down
 // until most do (io/real/rpc_remote.h).
 [[nodiscard]] bool may_be_shut_out(sim::World& world, io::NodeId client, bool rpc);
