@@ -782,7 +782,7 @@ void ViewProgram::on_failed(std::uint64_t number, const client::SubmitOutcome& o
   order.watch->ended(outcome, now(), plan_.woke_at());
   const bool refused = outcome.kind == Kind::conflict || outcome.kind == Kind::stale;
   if (refused && outcome.refused == outcome.attempts) check_refusal(order, *outcome.refusal);
-  if (outcome.kind == Kind::failed)
+  if (outcome.error && outcome.ending != client::SubmitOutcome::Ending::expired)
     oracles_.gave_up(plan_.self, "client-refused", "a submit was refused: " + outcome.error->text);
   // It was told that this request never commits.
   const bool never = outcome.kind != Kind::unknown && outcome.sequence.value > 0;
