@@ -336,7 +336,8 @@ void Simulation::on_step(const node::Node& node, const io::Now& now, const node:
     const auto* mark = std::get_if<node::NoteMark>(&note);
     if (mark == nullptr) continue;
     faults_->mark(mark->name, node.stamp().node);
-    if (std::string_view(mark->name) == "group.no_snapshot_can_be_read") lost_its_state(node.stamp().node);
+    if (node::is_mark(note, "group.no_snapshot_can_be_read")) lost_its_state(node.stamp().node);
+    if (node::is_mark(note, "group.segment_sealed")) sealed_a_segment(node);
   }
   situations_->on_step(node, world().time());
   if (!bad_service_) {

@@ -250,6 +250,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void widen_core();
   std::uint32_t kib_per_second_min() const;
   TxnId next_id_at(NodeId node, GroupId group) const;
+  void sealed_a_segment(const node::Node& node);
   TxnId progress_at(NodeId node, GroupId group) const;
   std::uint64_t work_done() const;
   std::map<Party, std::uint64_t> unfinished() const;
@@ -303,7 +304,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<Asker> askers_;          // those that take part
   std::vector<NodeId> core_;
   std::vector<NodeId> partly_cut_;  // from it; while there are any, clients are judged, and replicas are not
-  std::set<NodeId> without_disk_;   // whoever runs them makes them a new one before they start again
+  std::map<std::pair<NodeId, GroupId>, TxnId> sealed_to_;  // the furthest since healing
+  std::set<NodeId> without_disk_;  // whoever runs them makes them a new one before they start again
   std::vector<std::unique_ptr<AppendMemory>> append_memories_;
   std::vector<std::unique_ptr<OverloadMemory>> overload_memories_;  // by client; nullptr: no such client
   std::vector<std::uint64_t> answered_by_second_;                   // of an overload, warm

@@ -277,10 +277,19 @@ TxnId Simulation::next_id_at(NodeId node, GroupId id) const {
   return group == nullptr ? TxnId() : group->state().next_id();
 }
 
-// One that catches up applies nothing until all history has come, which over a slow link takes minutes: each whole segment counts.
+void Simulation::sealed_a_segment(const node::Node& node) {
+  if (!faults_->healed()) return;
+  for (GroupId group(1); group.value <= total_; ++group) {
+    TxnId& furthest = sealed_to_[{node.stamp().node, group}];
+    furthest = std::max(furthest, node.archive()->reach(group).next_id);
+  }
+}
+
+// One that catches up applies nothing until all history has come, which over a slow link takes minutes. So a segment counts too; but
+// not for a second time.
 TxnId Simulation::progress_at(NodeId node, GroupId group) const {
-  const segments::Archive* history = history_of(driver(node), group);
-  return std::max(next_id_at(node, group), history == nullptr ? TxnId() : history->reach(group).next_id);
+  const auto sealed = sealed_to_.find({node, group});
+  return std::max(next_id_at(node, group), sealed == sealed_to_.end() ? TxnId() : sealed->second);
 }
 
 // Changes whenever a client or a replica of the core gets further. Elections do not change it.
