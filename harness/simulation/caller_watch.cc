@@ -61,7 +61,8 @@ void CallerWatch::on_call(io::Instant now, io::CallId id, NodeId to, const Clien
     complain_if(is_oversized(body, *pace), "a client makes a call that is larger than it may be");
     const io::Instant answer_due = feed == nullptr ? now_ : now_ + feed->wait;
     call.expires_min = answer_due + pace->call_timeout;
-    call.expires_max = answer_due + doubled(pace->call_timeout, conversation->given_up / conduct_.nodes);
+    const std::size_t doublings = conversation->given_up / conduct_.nodes + conversation->just_in_time;
+    call.expires_max = answer_due + doubled(pace->call_timeout, doublings);
   }
   conversation->next = {};
   open_.push_back(call);
@@ -81,6 +82,8 @@ void CallerWatch::on_reply(io::CallId id, const ClientReply* reply) {
   if (const auto* appended = std::get_if<AppendResult>(reply)) {
     for (const Refusal& refusal : appended->refusals) needed_ = std::max(needed_, refusal.id + 1);
   } else if (const auto* granted = std::get_if<ReaderGroupResult>(reply)) {
+    const auto& pace = conversation.pace;
+    if (pace && now_ - call->made_at >= pace->call_timeout * 3 / 4) ++conversation.just_in_time;
     shares_ = granted->shares;
     lease_end_ = call->made_at + conduct_.patience;
     conversation.next.due = std::max(now_, call->made_at + conduct_.patience / 3);

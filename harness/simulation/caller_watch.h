@@ -3,7 +3,8 @@
 //
 //   window    a request is in one call at a time, a partition has one feed; writes keep to their window, which is one call from a
 //             failure to the next success, and to the size of a call
-//   timeout   a silent call is given up when its time is over, and not before; that time doubles at most once in a round of all nodes
+//   timeout   a silent call is given up when its time is over, and not before; that time doubles at most once in a round of all nodes,
+//             and for each report whose answer took three quarters of it
 //   pause     after a failure it doubles from backoff_min to backoff_max, less a jitter of up to a half; it is as long as an overloaded
 //             node has asked for; the first hint may be followed without one
 //   target    a hint is followed, a silent node is left, a leader that answers is kept
@@ -101,8 +102,9 @@ class CallerWatch {
     // Since the last success. Calls that were under way together may count as one failure, or each.
     std::uint32_t failures_min = 0;
     std::uint32_t failures_max = 0;
-    std::uint32_t given_up = 0;   // calls, ever
-    std::uint64_t failed_in = 0;  // the turn of the last failure
+    std::uint32_t given_up = 0;      // calls, ever
+    std::uint32_t just_in_time = 0;  // reports, ever
+    std::uint64_t failed_in = 0;     // the turn of the last failure
   };
   struct Call {
     io::CallId id;

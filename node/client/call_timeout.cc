@@ -25,12 +25,21 @@ io::Duration CallTimeout::of(io::Duration more_max) const { return base_ + std::
 void CallTimeout::expired(io::Duration more_max) {
   if (++late_ < nodes_) return;
   late_ = 0;
-  more_ = std::max(more_, std::min(base_ + more_ * 2, more_max));  // the whole doubles
+  grow(more_max);
 }
 
 void CallTimeout::succeeded(io::Duration left) {
   late_ = 0;
   if (left > (base_ + more_) / 2) more_ = more_ / 2;
+}
+
+void CallTimeout::succeeded(io::Duration left, io::Duration more_max) {
+  if (left < of(more_max) / 4) grow(more_max);
+  succeeded(left);
+}
+
+void CallTimeout::grow(io::Duration more_max) {
+  more_ = std::max(more_, std::min(base_ + more_ * 2, more_max));  // the whole doubles
 }
 
 }  // namespace reel::client

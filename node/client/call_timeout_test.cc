@@ -30,6 +30,21 @@ TEST(CallTimeout, GrowsOnlyForLargeCallsThatNobodyAnswers) {
   EXPECT_EQ(timeout.of(10), io::seconds(2));
 }
 
+// Answers that are late now and then could be so for ever; or the time that they have got could stay when they are quick again.
+TEST(CallTimeout, GrowsForASmallCallThatWasOnlyJustInTime) {
+  const io::Duration more_max = io::seconds(8);
+  CallTimeout timeout(io::seconds(4), 3);
+  const auto answer_after = [&](std::int64_t ms) {
+    timeout.succeeded(timeout.of(more_max) - io::milliseconds(ms), more_max);
+    return timeout.of(more_max);
+  };
+  EXPECT_EQ(answer_after(3000), io::seconds(4));
+  EXPECT_EQ(answer_after(3100), io::seconds(8));
+  EXPECT_EQ(answer_after(4100), io::seconds(8));
+  EXPECT_EQ(answer_after(7000), io::seconds(12)) << "and no more than it may";
+  EXPECT_EQ(answer_after(100), io::seconds(8));
+}
+
 // It could be forgotten while it is needed, or never.
 TEST(CallTimeout, ShrinksWhenTheLinkIsFastAgain) {
   CallTimeout timeout(io::seconds(2), 1);

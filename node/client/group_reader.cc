@@ -163,7 +163,7 @@ bool GroupReader::on_reply(io::CallId call, const ClientReply& reply, const io::
   if (!sent_ || sent_->call != call) return false;
   if (const auto* result = std::get_if<ReaderGroupResult>(&reply)) {
     failures_ = 0;
-    timeout_.succeeded(sent_->expires - now.monotonic);
+    timeout_.succeeded(sent_->expires - now.monotonic, spare_patience());
     take(*result, out);
   } else if (const auto* error = std::get_if<CallError>(&reply)) {
     on_error(*error, now, out);

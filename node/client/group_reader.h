@@ -18,7 +18,8 @@
 //   no further: a member cannot know that another one has read on while its clock stood still, or that an old report of its own came late.
 //
 // Bounds: one report in flight; each share holds at most one feed answer, of its part of bytes_total and an entry.
-// A report that is late again and again gets more time, up to the patience. Shares are kept if answers take less than half of that.
+// A report gets more time, up to the patience, when answers are late again and again, or only just in time. Shares are kept if answers
+// take less than half of that.
 // Cost: a report each third of the patience, or `report_delay` after progress.
 #pragma once
 
