@@ -62,7 +62,9 @@ void CallerWatch::on_call(io::Instant now, io::CallId id, NodeId to, const Clien
     const io::Instant answer_due = feed == nullptr ? now_ : now_ + feed->wait;
     call.expires_min = answer_due + pace->call_timeout;
     const std::size_t doublings = conversation->given_up / conduct_.nodes + conversation->just_in_time;
-    call.expires_max = answer_due + doubled(pace->call_timeout, doublings);
+    io::Duration longest = doubled(pace->call_timeout, doublings);
+    if (conversation->topic == Topic::reports) longest = std::min(longest, conduct_.patience);
+    call.expires_max = answer_due + longest;
   }
   conversation->next = {};
   open_.push_back(call);

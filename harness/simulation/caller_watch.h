@@ -4,7 +4,7 @@
 //   window    a request is in one call at a time, a partition has one feed; writes keep to their window, which is one call from a
 //             failure to the next success, and to the size of a call
 //   timeout   a silent call is given up when its time is over, and not before; that time doubles at most once in a round of all nodes,
-//             and for each report whose answer took three quarters of it
+//             and for each report whose answer took three quarters of it; a report's never exceeds the member's patience
 //   pause     after a failure it doubles from backoff_min to backoff_max, less a jitter of up to a half; it is as long as an overloaded
 //             node has asked for; the first hint may be followed without one
 //   target    a hint is followed, a silent node is left, a leader that answers is kept
