@@ -282,9 +282,9 @@ class SubmitHost final : public io::Host {
       const CallError& error = answer.error();
       if (error.code == ErrorCode::deadline_exceeded && !asked.resolves) return false;
       work.why = std::string(reel::name_of(error.code)) + ": " + error.text;
-      // Limits are each node's own: another may have taken an earlier copy.
-      if (error.code == ErrorCode::too_large && asked.question.repeated() && !asked.resolves) return false;
       const bool open = error.code == ErrorCode::deadline_exceeded || error.code == ErrorCode::expired;
+      // Limits and tokens are each node's own, and change: an earlier copy may have been taken.
+      if (!open && asked.question.repeated() && !asked.resolves) return false;
       work.kind = open || asked.resolves ? Work::Kind::unknown : Work::Kind::failed;
       work.forgotten = error.code == ErrorCode::expired;
       return true;

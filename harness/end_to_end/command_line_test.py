@@ -607,9 +607,8 @@ class Clients(Contract):
         self.refused(FINDING, ["TooLarge", "above the limit"], "append", *cluster.connect(), input=b"y" * 1025)
         self.assertEqual(cluster.read(), [b"x" * 1024])
 
-    def test_a_limit_that_falls_while_lines_are_submitted(self):
-        """A line that has committed without an answer is too large when it is repeated, and could be said to have failed."""
-        cluster = self.cluster(nodes=1)
+    def submit_across_a_restart(self, cluster, change):
+        """The outcomes of 8000 lines, among which the only node is killed, and comes back after change()."""
         lines, told = self.directory / "lines", self.directory / "told"
         lines.write_text((json.dumps({"partition": 0, "data": "x" * 2000}) + "\n") * 8000)
         with told.open("wb") as out, child([REEL, "submit", lines, "--json", *cluster.connect()], stdout=out,
@@ -617,11 +616,24 @@ class Clients(Contract):
             while told.stat().st_size < 50_000 and submit.poll() is None:
                 time.sleep(0.002)
             cluster.kill(1)
-            cluster.settings = "limits = { transaction_kib = 1 }\n"
+            change()
             cluster.start(1)
-        outcomes = [json.loads(line)["outcome"] for line in told.read_text().splitlines()[:-1]]
+        return [json.loads(line)["outcome"] for line in told.read_text().splitlines()[:-1]]
+
+    def test_a_limit_that_falls_while_lines_are_submitted(self):
+        """A line that has committed without an answer is too large when it is repeated, and could be said to have failed."""
+        cluster = self.cluster(nodes=1)
+        outcomes = self.submit_across_a_restart(
+            cluster, lambda: setattr(cluster, "settings", "limits = { transaction_kib = 1 }\n"))
         committed = len(cluster.read())
         self.assertEqual((outcomes.count("committed"), outcomes.count("failed")), (committed, 8000 - committed))
+
+    def test_a_token_that_is_revoked_while_lines_are_submitted(self):
+        """Likewise, and nobody tells any more what has become of it."""
+        cluster = self.cluster(nodes=1)
+        outcomes = self.submit_across_a_restart(cluster, lambda: cluster.token_file.write_text("7" * 64 + "\n"))
+        self.assertLessEqual(outcomes.count("failed"), 8000 - len(cluster.read()))
+        self.assertEqual("unknown" in outcomes, outcomes.count("committed") < 8000)
 
     def test_input_of_every_shape(self):
         """Empty lines, a missing last newline, carriage returns and zeros are data, not decoration."""
