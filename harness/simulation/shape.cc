@@ -99,6 +99,9 @@ enum class Place : std::uint32_t {
   backup_machines,
   crowds_readers,
   plain_frames,
+  attempts_max,
+  questions_max,
+  guests_close,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -334,10 +337,25 @@ void draw_locks(Draw& draw, const SimulationOptions& options, Shape& shape) {
   }
 }
 
+// Limits are each node's own: what one leader refuses for good, the one before may have taken. `splits`: all clients of the run can
+// make their calls smaller.
+void draw_call_limits(Draw& draw, bool splits, Shape& shape) {
+  if (!draw.dimension(Place::call_limits)) return;
+  for (std::uint64_t node = 0; node < shape.nodes; ++node) {
+    CallLimits& limits = shape.call_limits.emplace_back();
+    limits.transaction_bytes_max =
+        static_cast<std::uint32_t>(draw.range(Place::call_limits, 16, CallLimits::kBytesMost, 2 * node));
+    limits.call_transactions_max =
+        splits ? static_cast<std::uint32_t>(draw.range(Place::call_limits, 1, 8, 2 * node + 1))
+               : shape.node.group.call_transactions_max;
+  }
+}
+
 void draw_streams(Draw& draw, const SimulationOptions& options, Shape& shape) {
   if (options.workload != Workload::locks || !draw.dimension(Place::streams)) return;
   shape.stream_clients = static_cast<std::uint32_t>(draw.range(Place::streams, 1, 3));
   shape.streams = static_cast<std::uint32_t>(draw.range(Place::streams, 10, 60, 1)) * options.scale;
+  draw_call_limits(draw, false, shape);
 }
 
 // Fewer sessions than there are clients would leave none of them one that lasts for a call.
@@ -360,16 +378,6 @@ void draw_bank(Draw& draw, const SimulationOptions& options, Shape& shape) {
   if (alone) draw_client_windows(draw, shape.bank_clients, shape.node.group.log);
 }
 
-// Limits are each node's own: what one leader refuses for good, the one before may have taken. A list client's data is at most 64 bytes.
-void draw_call_limits(Draw& draw, Shape& shape) {
-  if (!draw.dimension(Place::call_limits)) return;
-  for (std::uint64_t node = 0; node < shape.nodes; ++node) {
-    shape.call_limits.push_back(
-        {static_cast<std::uint32_t>(draw.range(Place::call_limits, 16, 64, 2 * node)),
-         static_cast<std::uint32_t>(draw.range(Place::call_limits, 1, 8, 2 * node + 1))});
-  }
-}
-
 void draw_lists(Draw& draw, const SimulationOptions& options, Shape& shape) {
   const bool alone = options.workload == Workload::lists;
   if (!alone && (options.workload != Workload::mixed || !draw.permille(Place::list_clients, 150, 2))) return;
@@ -380,7 +388,12 @@ void draw_lists(Draw& draw, const SimulationOptions& options, Shape& shape) {
   shape.list_outstanding = static_cast<std::uint32_t>(draw.log_range(Place::list_outstanding, 1, 15));
   if (!alone) return;
   draw_client_windows(draw, shape.list_clients, shape.node.group.log);
-  draw_call_limits(draw, shape);
+  draw_call_limits(draw, true, shape);
+}
+
+void draw_attempts_max(Draw& draw, Shape& shape) {
+  if (!draw.permille(Place::attempts_max, 300)) return;
+  shape.apply_attempts_max = static_cast<std::uint32_t>(draw.range(Place::attempts_max, 1, 3, 1));
 }
 
 void draw_groups(Draw& draw, const SimulationOptions& options, Shape& shape) {
@@ -393,6 +406,7 @@ void draw_groups(Draw& draw, const SimulationOptions& options, Shape& shape) {
   shape.group_patience =
       io::milliseconds(static_cast<std::int64_t>(draw.log_range(Place::group_patience, 200, 3000)));
   shape.group_retention = alone && draw.permille(Place::group_retention, 400);
+  draw_attempts_max(draw, shape);
   if (draw.permille(Place::group_admin, 300))
     shape.group_admin_operations =
         static_cast<std::uint32_t>(draw.range(Place::group_admin, 10, 40, 1)) * options.scale;
@@ -401,6 +415,7 @@ void draw_groups(Draw& draw, const SimulationOptions& options, Shape& shape) {
     shape.group_guests =
         static_cast<std::uint32_t>(draw.range(Place::group_guests, 1, shape.group_members - 1, 1));
     shape.group_visits = static_cast<std::uint32_t>(draw.range(Place::group_guests, 1, 6, 2));
+    shape.guests_close = draw.permille(Place::guests_close, 500);
   }
 }
 
@@ -413,6 +428,9 @@ void draw_views(Draw& draw, const SimulationOptions& options, Shape& shape) {
   shape.view_outstanding = static_cast<std::uint32_t>(draw.log_range(Place::view_outstanding, 1, 15));
   shape.view_durable = draw.permille(Place::view_durable, 500);
   shape.machines = draw.permille(Place::view_machines, 300);
+  draw_attempts_max(draw, shape);
+  if (draw.permille(Place::questions_max, 300))
+    shape.client.questions_max = static_cast<std::uint32_t>(draw.range(Place::questions_max, 1, 4, 1));
 }
 
 // States that are often saved, so that whoever was away for a while needs one.

@@ -105,6 +105,7 @@ struct ReaderShape {
 
 // What one node takes of a client, in place of node::GroupOptions'.
 struct CallLimits {
+  static constexpr std::uint32_t kBytesMost = 64;  // as of the data of list clients and streams
   std::uint32_t transaction_bytes_max = 0;
   std::uint32_t call_transactions_max = 0;
 };
@@ -133,6 +134,7 @@ struct Shape {
   std::uint32_t group_members = 0;           // of one reader group
   std::uint32_t group_guests = 0;            // among them; one member stays
   std::uint32_t group_visits = 0;            // of each guest
+  bool guests_close = false;                 // their clients, to end the last visit
   std::uint32_t group_partitions = 0;        // that an operator creates for it
   std::uint32_t group_transactions = 0;      // to each of those
   std::uint32_t group_admin_operations = 0;  // of somebody who describes and removes it
@@ -145,9 +147,10 @@ struct Shape {
   std::uint32_t view_partitions = 1;   // that each of them mounts
   std::uint32_t view_outstanding = 4;  // submissions of each at once
   bool view_durable = false;           // their views survive their crashes
-  bool machines = false;               // each partition has a state machine
-  std::uint32_t query_clients = 0;     // that ask them
-  std::uint32_t query_operations = 0;  // of each
+  std::optional<std::uint32_t> apply_attempts_max;  // of views and members, in place of a dead-letter hook
+  bool machines = false;                            // each partition has a state machine
+  std::uint32_t query_clients = 0;                  // that ask them
+  std::uint32_t query_operations = 0;               // of each
   std::uint32_t backup_generations = 0;      // of logs that are restored from the one before; 0: no backups
   std::uint32_t backup_runs = 0;             // before each restore
   bool strikes_restores = false;             // the storm waits for the first one

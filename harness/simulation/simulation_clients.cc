@@ -28,6 +28,13 @@ Conduct conduct_of(const SubmittingPlan& plan, const SubmittingMemory& memory) {
           .retry_max = plan.submitter.retry_max};
 }
 
+// Of a transaction's data, by every node.
+std::uint32_t bytes_taken(const Shape& shape) {
+  std::uint32_t bytes = kTransactionBytesMax;
+  for (const CallLimits& limits : shape.call_limits) bytes = std::min(bytes, limits.transaction_bytes_max);
+  return bytes;
+}
+
 // Rare branches bend the rules on purpose.
 void excuse(Conduct& conduct, const Rares& rare) {
   if (rare.armed(rare_place("client.drops_what_came"))) conduct.feeds.reset();
@@ -189,6 +196,8 @@ void Simulation::add_stream_clients() {
     plan.appender.rare = rare_.of({plan.self.value});
     plan.streams = static_cast<std::uint32_t>(capped(shape_.streams));
     plan.think_mean = shape_.storm / (4 * std::int64_t{shape_.streams});
+    plan.bytes_max = shape_.call_limits.empty() ? 0 : CallLimits::kBytesMost;
+    plan.bytes_taken = bytes_taken(shape_);
     StreamMemory& memory = *stream_memories_.emplace_back(std::make_unique<StreamMemory>());
     await("a stream client", plan.self, &memory.operations.ended, plan.streams);
     add_client(plan.self, Conduct{.writes = pace_of(plan.appender)}, [this, plan, &memory](io::Ports& ports) {
@@ -208,8 +217,7 @@ SubmittingPlan Simulation::submitting_plan(GroupId group, std::uint32_t operatio
   plan.operations = static_cast<std::uint32_t>(capped(operations));
   plan.outstanding = outstanding;
   plan.impatient = options_.setting != Setting::calm;
-  for (const CallLimits& limits : shape_.call_limits)
-    plan.bytes_taken = std::min(plan.bytes_taken, limits.transaction_bytes_max);
+  plan.bytes_taken = bytes_taken(shape_);
   plan.think_mean = shape_.storm / (3 * std::int64_t{operations});
   plan.seed = world().decisions().bits(key(Drawn::client_seed, plan.self));
   plan.clock = [this] { return static_cast<std::uint64_t>(world().time().ns); };
@@ -253,6 +261,7 @@ void Simulation::add_group_clients() {
     plan.woke_at = [this, self = plan.self] { return woke_at(self); };
     plan.patience = shape_.group_patience;
     plan.report_delay = shape_.report_delay;
+    plan.attempts_max = shape_.apply_attempts_max;
     plan.client = shape_.client;
     plan.client.rare = rare_.of({plan.self.value});
     if (options_.setting == Setting::calm) plan.moves_max = 0;
@@ -260,6 +269,7 @@ void Simulation::add_group_clients() {
       group_is_read_ = group_is_read_ || takes_part(plan.self);
     } else {
       plan.visits = shape_.group_visits;
+      plan.closes = shape_.guests_close;
       plan.absence_mean = shape_.storm / (2 * std::int64_t{plan.visits});
     }
     members_.push_back(plan.self);
@@ -323,6 +333,7 @@ void Simulation::add_view_clients() {
     plan.operations = static_cast<std::uint32_t>(capped(shape_.view_operations));
     plan.outstanding = shape_.view_outstanding;
     plan.durable = shape_.view_durable;
+    plan.attempts_max = shape_.apply_attempts_max;
     plan.client = shape_.client;
     plan.client.rare = rare_.of({plan.self.value});
     plan.is_gentle = is_gentle();

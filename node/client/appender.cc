@@ -183,17 +183,16 @@ void Appender::on_error(Chunk& chunk, const CallError& error, const io::Now& now
       untouched_ = false;
       ++repeats_.unavailable;
       return fall_back(NodeId(), error.retry_after, now, out);
+    // Each node has its own tokens, limits and version: another may take a copy.
     case ErrorCode::unauthorized:
-      untouched_ = untouched_ && options_.is_new;  // each node has its own tokens: another may take a copy
-      break;
     case ErrorCode::too_large:
+    case ErrorCode::malformed:
+    case ErrorCode::no_common_version: untouched_ = untouched_ && options_.is_new; break;
     case ErrorCode::expired:
     case ErrorCode::no_such_partition:
-    case ErrorCode::malformed:
     case ErrorCode::no_such_reader_group:
     case ErrorCode::truncated:
-    case ErrorCode::no_state_machine:
-    case ErrorCode::no_common_version: break;
+    case ErrorCode::no_state_machine: break;
   }
   for (Chunk& sent : chunks_) {
     if (sent.call.value != 0) out.cancel(sent.call);

@@ -76,7 +76,7 @@ class Appender {
   const std::optional<CallError>& failure() const { return failure_; }
   // No call of this appender can have reached the log: each was refused as a whole by a node that had done nothing with
   // it. An answer that did not come, "not the leader" of a node that may have lost its leadership meanwhile, and an append
-  // that is unauthorized at one node, leave that open.
+  // that one node refuses for its own tokens, limits or version, leave that open.
   bool untouched() const { return untouched_; }
   // What its calls say, and whoever repeats one of them has to.
   Index opened() const { return options_.opened; }

@@ -248,9 +248,12 @@ TEST(Appender, IsTouchedByWhateverMayHaveReachedTheLog) {
   }
 }
 
-// One without rights could be left in doubt; one that loses them, be sure of what another node may still commit.
-TEST(Appender, IsUntouchedByARefusedTokenOnlyBeforeItsFirstAppend) {
-  for (const bool is_new : {true, false}) {
+// One without rights could be left in doubt; one that a node refuses later, be sure of what another node may still commit.
+TEST(Appender, IsUntouchedByOneNodesRefusalOnlyBeforeItsFirstAppend) {
+  for (const auto& [is_new, code] : {std::pair(true, ErrorCode::unauthorized),
+                                     {false, ErrorCode::unauthorized},
+                                     {false, ErrorCode::too_large},
+                                     {false, ErrorCode::malformed}}) {
     AppenderOptions with = options();
     with.is_new = is_new;
     Appender appender(with);
@@ -258,7 +261,7 @@ TEST(Appender, IsUntouchedByARefusedTokenOnlyBeforeItsFirstAppend) {
     AppendResult outcomes;
     appender.submit({});
     appender.pump(at(0), calls);
-    appender.on_reply(calls.calls().at(0).call, error(ErrorCode::unauthorized), at(1), calls, outcomes);
+    appender.on_reply(calls.calls().at(0).call, error(code), at(1), calls, outcomes);
     EXPECT_TRUE(appender.failure().has_value());
     EXPECT_EQ(appender.untouched(), is_new);
   }

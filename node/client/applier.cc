@@ -31,6 +31,7 @@ Applier::Applier(GroupId group, ApplierOptions options, TxnId next, std::uint64_
 
 void Applier::take(const log::Transaction& transaction, const Bytes& memory) {
   REEL_ASSERT(transaction.id >= next_);
+  news_ = news_ || (stopped() && queue_.empty());
   queue_.push_back({transaction, memory});
   bytes_ += transaction.record.size + kWaitingBytes;
 }
@@ -112,8 +113,7 @@ void Applier::stop(ViewStatus status, std::string why) {
 void Applier::drop() {
   queue_.clear();
   bytes_ = 0;
-  failures_ = 0;
-  if (status_ == ViewStatus::failed) return;
+  if (status_ != ViewStatus::retrying) return;
   status_ = ViewStatus::running;
   why_.clear();
 }

@@ -88,7 +88,7 @@ class TurnEnd {
 struct ApplierOptions {
   // Applies one transaction to the view: wholly, or not at all. A failure is one sentence.
   std::function<std::expected<void, std::string>(GroupId, const log::Transaction&)> apply;
-  // What to do about a transaction whose application failed. Without it: retry apply_attempts_max times, then stop.
+  // What to do about a transaction whose application failed. Without it: apply_attempts_max attempts in all, then stop.
   std::function<Verdict(const Poison&)> dead_letter{};
   std::uint32_t apply_attempts_max = 5;
   io::Duration retry_min = io::milliseconds(20);
@@ -109,13 +109,14 @@ class Applier {
   void take(const log::Transaction& transaction, const Bytes& memory);
   // Applies the first that waits, if it may be now. Returns what is done with; nothing: there is nothing to do for now.
   std::optional<Passed> apply_one(const io::Now& now);
-  // Lets a stopped view go on; one that is skipped is returned. Requires stopped().
+  // Lets a stopped view go on; one that is skipped is returned. Requires stopped(), and !is_empty().
   std::optional<Passed> resume(Verdict verdict);
   // Nothing more comes.
   void fail(std::string why);
   // Applies nothing more, even when a callback asks for it from within apply_one().
   void close() { closed_ = true; }
-  // Forgets what waits; what follows begins at next() again. A view that stood still at one of them runs.
+  // Forgets what waits; what follows begins at next() again. Its failures still count: a stopped view stays so, and that is news
+  // again when its transaction is back.
   void drop();
 
   GroupId group() const { return group_; }
@@ -124,6 +125,7 @@ class Applier {
   const std::string& why() const { return why_; }  // of the last failure; empty while running
   bool stopped() const { return status_ == ViewStatus::stopped; }
   bool applying() const { return applying_; }  // from within `apply`, which is at next()
+  bool is_empty() const { return queue_.empty(); }
   bool idle() const { return queue_.empty() && status_ == ViewStatus::running; }
   std::uint64_t bytes() const { return bytes_; }  // that wait
   // When apply_one() has something to do; kNever if it needs something from outside first.
@@ -151,7 +153,7 @@ class Applier {
   TxnId next_;
   ViewStatus status_ = ViewStatus::running;
   std::string why_;
-  std::uint32_t failures_ = 0;  // of the front of the queue
+  std::uint32_t failures_ = 0;  // of the transaction that comes next
   io::Instant retry_at_;        // retrying
   bool applying_ = false;
   bool closed_ = false;

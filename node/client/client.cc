@@ -470,18 +470,17 @@ void Client::look(NodeId first, GroupId partition, TxnId id, io::Instant deadlin
 }
 
 void Client::settle_questions(const io::Now& now) {
-  std::vector<Asked> answered;
-  for (auto at = questions_.begin(); at != questions_.end();) {
-    at->second.question.pump(now, calls_);
-    own_new_calls({{}, at->first, 0});
-    if (!at->second.question.answer()) {
-      ++at;
-      continue;
-    }
-    answered.push_back(std::move(at->second));
-    at = questions_.erase(at);
+  std::vector<std::uint64_t> answered;
+  for (auto& [number, asked] : questions_) {
+    asked.question.pump(now, calls_);
+    own_new_calls({{}, number, 0});
+    if (asked.question.answer()) answered.push_back(number);
   }
-  for (const auto& [question, done] : answered) done(*question.answer(), question.target());
+  // Each keeps its room until it is told: a lookup needs it for its next step.
+  for (const std::uint64_t number : answered) {
+    const auto [question, done] = std::move(questions_.extract(number).mapped());
+    done(*question.answer(), question.target());
+  }
 }
 
 // ---- the end ----------------------------------------------------------------------------------------------------

@@ -129,7 +129,7 @@ class Client final : public io::Host {
   bool leave(const std::string& group, io::Duration timeout, std::function<void(bool)> done = {});
   // With done_by_hand: the application is done with all before `next` in this share.
   void done(const std::string& group, GroupId partition, Epoch epoch, TxnId next);
-  // Lets a stopped share go on. False: it is not stopped.
+  // Lets a stopped share go on. False: as in Membership::resume.
   bool resume(const std::string& group, GroupId partition, Verdict verdict);
   // Nothing: it is no member, or has left.
   [[nodiscard]] const Membership* membership(const std::string& group) const;
@@ -145,7 +145,7 @@ class Client final : public io::Host {
   std::size_t outstanding() const { return unanswered_.size(); }
   std::size_t unapplied() const { return submissions_.size(); }
   // Calls done(true) when all that was submitted before has its outcome, and with `applied` has been applied too; or
-  // done(false) after `timeout`.
+  // done(false) after `timeout`, and at once when questions_max flushes are waiting.
   void flush(bool applied, io::Duration timeout, std::function<void(bool)> done);
 
   // ---- questions. Each ends in one call of `done`, by its timeout at the latest; at once, as overloaded, when questions_max

@@ -390,6 +390,24 @@ TEST(Client, ALookupTakesNoFollowersWordForAbsence) {
   EXPECT_FALSE(found->has_value());
 }
 
+// What another question's callback asks could take the room of a lookup that is half done.
+TEST(Client, ALookupKeepsItsRoomBetweenItsSteps) {
+  ClientOptions options = Bench::options();
+  options.questions_max = 2;
+  Bench bench(options);
+  std::uint32_t refused = 0;
+  bench.client.high_water(kSecond, true, io::seconds(1), [&](const auto&) {
+    for (int i = 0; i < 2; ++i)
+      bench.client.high_water(kSecond, true, io::seconds(9), [&](const auto&) { ++refused; });
+  });
+  bench.client.lookup(kFirst, TxnId(0), io::seconds(9), [](const auto&) { ADD_FAILURE() << "it has ended"; });
+  bench.client.pump();
+  bench.clock.time = bench.clock.time + io::seconds(1);
+  bench.reply(bench.take<TransactionCall>(), TransactionResult{});
+  EXPECT_EQ(refused, 1u);
+  EXPECT_TRUE(bench.take<HighWaterCall>().has_value());
+}
+
 // Answers of the wrong kind, twice, or to calls that were never made must change nothing, and questions must end.
 TEST(Client, GarbageChangesNothingAndQuestionsEnd) {
   Bench bench;
@@ -616,11 +634,29 @@ TEST(ClientMember, ReadsOnFromWhatItGaveBack) {
   bench.feed(TxnId(1), "poison");
   bench.pass(io::milliseconds(500));
   bench.next_report({{kFirst, kEpoch, TxnId(0), true}});
-  bench.poisonous = false;
   bench.next_report({{kFirst, kEpoch, TxnId(0), false}});
   const auto feed = bench.take<FeedCall>();
   ASSERT_TRUE(feed.has_value());
   EXPECT_EQ(std::get<FeedCall>(feed->body).from, TxnId(1));
+}
+
+// It could apply its poison again without anybody's word; or stay stopped for ever, since its word came while it was given back.
+TEST(ClientMember, AStoppedShareThatStaysAfterAllIsStillStopped) {
+  Bench bench;
+  bench.join(true);
+  bench.assign({{kFirst, kEpoch, TxnId(0)}});
+  bench.feed(TxnId(0), "not done, so the share is not released");
+  bench.feed(TxnId(1), "poison");
+  bench.pass(io::milliseconds(500));
+  bench.next_report({{kFirst, kEpoch, TxnId(0), true}});
+  EXPECT_FALSE(bench.client.resume("g", kFirst, Verdict::skip));
+  bench.next_report({{kFirst, kEpoch, TxnId(0), false}});
+  bench.feed(TxnId(1), "poison");
+  bench.pass(io::milliseconds(500));
+  EXPECT_EQ(bench.attempts, 3u) << "one of the first, two of the poison";
+  EXPECT_EQ(bench.stopped, (std::vector{kFirst, kFirst}));
+  EXPECT_TRUE(bench.client.resume("g", kFirst, Verdict::skip));
+  EXPECT_EQ(bench.client.membership("g")->shares().at(0).next, TxnId(2));
 }
 
 // A stopped share must go on when the application says so, and its skip must count as done.

@@ -79,7 +79,7 @@ void Membership::take_in() {
   const auto has_room = [this](GroupId partition, Epoch epoch) {
     const auto share = shares_.find(partition);
     REEL_ASSERT(share != shares_.end() && share->second.epoch == epoch);
-    return share->second.applier.idle();
+    return share->second.applier.is_empty();
   };
   reader_.drain(has_room,
                 [this](GroupId partition, Epoch, const log::Transaction& transaction, const Bytes& memory) {
@@ -123,7 +123,8 @@ void Membership::done(GroupId partition, Epoch epoch, TxnId next) {
 
 bool Membership::resume(GroupId partition, Verdict verdict) {
   const auto share = shares_.find(partition);
-  if (share == shares_.end() || !share->second.applier.stopped()) return false;
+  if (share == shares_.end() || !share->second.applier.stopped() || share->second.applier.is_empty())
+    return false;
   if (const auto skipped = share->second.applier.resume(verdict)) passed(share->second, *skipped);
   return true;
 }
@@ -160,7 +161,7 @@ io::Instant Membership::deadline(const io::Now& now) const {
   if (reader_.has_changes() || (failed() && !failure_told_)) next = now.monotonic;
   for (const auto& [partition, share] : shares_) {
     next = std::min(next, share.applier.deadline(now));
-    if (!leaving_ && share.applier.idle() && reader_.has_news(partition))
+    if (!leaving_ && share.applier.is_empty() && reader_.has_news(partition))
       next = std::min(next, now.monotonic);
   }
   return next;

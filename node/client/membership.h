@@ -80,7 +80,8 @@ class Membership {
   // With done_by_hand: the application is done with all before `next`; from within `apply`, with this transaction too, if
   // it does not fail. Else, of a share that is lost, or with what was not applied, it is ignored.
   void done(GroupId partition, Epoch epoch, TxnId next);
-  // Lets a stopped share go on. False: it is not stopped.
+  // Lets a stopped share go on. False: it is not stopped, or has been given back; should it stay here after all, on_stopped is told
+  // again.
   bool resume(GroupId partition, Verdict verdict);
   void leave();
   bool has_left() const { return reader_.has_left() || failed(); }

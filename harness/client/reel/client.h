@@ -71,7 +71,7 @@ class Client {
   // With done_by_hand: all before `next` in this share is done. Of a share that is lost it means nothing. Does not wait; may be
   // called within a callback.
   void done(const std::string& group, const Share& share, std::uint64_t next);
-  // Lets a stopped share go on; false if it is not stopped.
+  // Lets a stopped share go on; false if it is not stopped, or is being passed on to another member.
   bool resume(const std::string& group, std::uint32_t partition, Verdict verdict);
   // Of this member; by partition. Nothing: it is no member.
   [[nodiscard]] std::optional<std::vector<Share>> shares(const std::string& group) const;

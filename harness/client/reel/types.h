@@ -174,7 +174,7 @@ struct Mount {
   // Applies one transaction to the view, wholly or not at all; one after the other, in order. An error is one sentence; a
   // std::exception counts as one.
   std::function<std::expected<void, std::string>(const CommittedTransaction&)> apply;
-  // Without it: retry apply_attempts_max times, then stop.
+  // Without it: apply_attempts_max attempts in all, then stop.
   std::function<Verdict(const DeadLetter&)> dead_letter{};
   std::uint32_t apply_attempts_max = 5;
   // The view is stopped, or failed: nothing more is applied.
@@ -199,14 +199,14 @@ struct ReaderGroup {
   std::string name;  // 1 to 128 letters, digits, '.', '_', '-', ':' or '/'
   // Applies one transaction; each partition's one after the other, in order.
   std::function<std::expected<void, std::string>(const CommittedTransaction&)> apply;
-  // Without it: retry apply_attempts_max times, then stop.
+  // Without it: apply_attempts_max attempts in all, then stop.
   std::function<Verdict(const DeadLetter&)> dead_letter{};
   std::uint32_t apply_attempts_max = 5;
   // False: what is applied, or skipped, is done. True: the application says so, with done().
   bool done_by_hand = false;
   std::function<void(const Share&)> on_gained{};
   std::function<void(const Share&)> on_lost{};
-  // A share stands still, until resume() or until it is lost.
+  // A share stands still, until resume() or until it is lost. Told again if it was to be passed on, and stays.
   std::function<void(const ViewState&)> on_stopped{};
   // The cluster refuses this member, or sends it damage: it gets nothing more. Once.
   std::function<void(const Error&)> on_failed{};

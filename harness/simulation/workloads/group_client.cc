@@ -66,6 +66,8 @@ class MemberProgram final : public io::Host {
     TxnId done;
     TxnId handed;
     bool stopped = false;
+    std::uint32_t failures = 0;  // of the transaction that comes next
+    TxnId seen{};                // the feed's oracle knows what is below
   };
 
   io::Instant now() const { return ports_.clock.now().monotonic; }
@@ -93,7 +95,11 @@ class MemberProgram final : public io::Host {
     options.apply = [this](GroupId group, const log::Transaction& transaction) {
       return apply(group, transaction);
     };
-    options.dead_letter = [this](const client::Poison& poison) { return judge(poison); };
+    if (plan_.attempts_max) {
+      options.apply_attempts_max = *plan_.attempts_max;
+    } else {
+      options.dead_letter = [this](const client::Poison& poison) { return judge(poison); };
+    }
     options.retry_min = io::milliseconds(2);
     options.retry_max = io::milliseconds(50);
     options.done_by_hand = by_hand_;
@@ -103,6 +109,8 @@ class MemberProgram final : public io::Host {
     };
     options.on_stopped = [this](GroupId group, const client::ViewState&) {
       oracles_.mark("group_reader.share_stopped");
+      if (shares_.at(group).failures < plan_.attempts_max)
+        oracles_.complain("view-poison", "a share stops before its last attempt");
       if (plan_.habits->reenters()) return let_go_on(group);
       shares_.at(group).stopped = true;
     };
@@ -139,9 +147,18 @@ class MemberProgram final : public io::Host {
     if (now() >= answered_at_ + plan_.patience)
       oracles_.complain("group-lease", "a transaction was handed to a member whose patience is over");
     linger();
-    if (fails_ && choices_.one_in(16)) return std::unexpected(std::string("not now"));
-    pass(group, transaction);
-    if (by_hand_ && plan_.habits->reenters()) report_done(group, shares_.at(group), transaction.id + 1);
+    Share& share = shares_.at(group);
+    if (share.failures == plan_.attempts_max)
+      oracles_.complain("view-poison", "a transaction is tried more often than it may be");
+    if (transaction.id >= std::exchange(share.seen, transaction.id + 1))
+      oracles_.fed(group, plan_.self, transaction);
+    // Without a hook only failures in a row stop a share.
+    if (fails_ && choices_.one_in(plan_.attempts_max && share.failures > 0 ? 2 : 16)) {
+      ++share.failures;
+      return std::unexpected(std::string("not now"));
+    }
+    pass(group, transaction.id);
+    if (by_hand_ && plan_.habits->reenters()) report_done(group, share, transaction.id + 1);
     return {};
   }
   // Within a callback.
@@ -155,14 +172,14 @@ class MemberProgram final : public io::Host {
     const std::uint64_t verdict = choices_.below(4);
     if (verdict > 1) return client::Verdict::retry;
     if (verdict == 1) return client::Verdict::stop;
-    pass(poison.partition, poison.transaction);
+    pass(poison.partition, poison.transaction.id);
     return client::Verdict::skip;
   }
-  void pass(GroupId group, const log::Transaction& transaction) {
+  void pass(GroupId group, TxnId id) {
     Share& share = shares_.at(group);
-    oracles_.group_handed(member_, group, share.epoch, transaction.id);
-    oracles_.fed(group, plan_.self, transaction);
-    share.handed = transaction.id + 1;
+    oracles_.group_handed(member_, group, share.epoch, id);
+    share.handed = id + 1;
+    share.failures = 0;
     if (!by_hand_) be_done(group, share, share.handed);
   }
   // Before the client reports it.
@@ -179,6 +196,7 @@ class MemberProgram final : public io::Host {
   void act() {
     if (comes_at_ > now()) return clock_.wake_program_at(*comes_at_);
     if (comes_at_) visit();
+    check_leaving();
     const bool busy = busy_until_ > now();
     if (slow_ && !busy) busy_until_ = now() + choices_.pause(plan_.patience / 2);
     for (auto& [group, share] : shares_) {
@@ -203,19 +221,34 @@ class MemberProgram final : public io::Host {
   }
   // A transaction that it stopped at. What it skips has been handed over, as far as the group is concerned.
   void let_go_on(GroupId group) {
-    if (client_->resume(kReaderGroup, group, client::Verdict::retry))
-      oracles_.mark("group_reader.share_resumed");
+    const bool skips = plan_.attempts_max && choices_.one_in(2);
+    if (!client_->resume(kReaderGroup, group, skips ? client::Verdict::skip : client::Verdict::retry)) return;
+    oracles_.mark(skips ? "group_reader.skipped_by_hand" : "group_reader.share_resumed");
+    Share& share = shares_.at(group);
+    share.failures = 0;
+    if (skips) pass(group, share.seen - 1);
   }
   void leave() {
     if (std::exchange(leaving_, true)) return;
     const io::Duration timeout = plan_.patience * 2;
-    (void)client_->leave(kReaderGroup, timeout, [this, due = now() + timeout](bool known) {
-      if (now() > std::max(due, plan_.woke_at()) + kSlack)
-        oracles_.complain("leave-deadline", "a member has left after it had to");
-      oracles_.mark(known ? "group_reader.left" : "group_reader.left_without_a_word");
-      leaving_ = false;
-      join_or_stay_away();
+    left_by_ = now() + timeout;
+    if (plan_.closes && memory_.visits == plan_.visits)
+      return client_->close(timeout, [this] { has_left("group_reader.closed"); });
+    (void)client_->leave(kReaderGroup, timeout, [this](bool known) {
+      has_left(known ? "group_reader.left" : "group_reader.left_without_a_word");
     });
+  }
+  void check_leaving() {
+    if (leaving_ && now() > std::max(left_by_, plan_.woke_at()) + kSlack)
+      oracles_.complain("leave-deadline", "a member has not left when it had to");
+  }
+  void has_left(const char* mark) {
+    check_leaving();
+    if (client_->membership(kReaderGroup) != nullptr)
+      oracles_.complain("group-order", "a member is told that it has left, and is still one");
+    oracles_.mark(mark);
+    leaving_ = false;
+    join_or_stay_away();
   }
 
   void look() {
@@ -245,6 +278,7 @@ class MemberProgram final : public io::Host {
   io::Instant busy_until_{INT64_MIN};
   io::Instant answered_at_;  // a report, the last time
   bool leaving_ = false;
+  io::Instant left_by_;  // if it is
   bool is_refused_ = false;
   std::optional<io::Instant> comes_at_;  // of a guest that is away
   io::Instant goes_at_ = io::kNever;

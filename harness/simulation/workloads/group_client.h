@@ -6,6 +6,7 @@
 // tries again, skips or stops at; it leaves and joins, is slow to release, and crashes (then a new member comes). What happens
 // goes to the oracle (model/reader_group_oracle.h), and what is handed over to the feed's. At the end the group must have come to
 // the end of every partition, and each member must wait there for more. Leaving must end within its timeout (`leave-deadline`).
+// One without a dead-letter hook stops after just so many attempts as it has joined with (`view-poison`); then it may skip by hand.
 //
 // A guest is a member that comes a few times, hardly long enough to be given a share, and then stays away. Without guests a group
 // never becomes smaller, and the next rebalancing heals whatever the last one has left undone.
@@ -15,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "harness/simulation/oracles.h"
@@ -39,10 +41,12 @@ struct MemberPlan {
   NodeId self;
   CallbackHabits* habits = nullptr;  // outlives the client
   io::Duration patience = io::seconds(1);
-  std::uint32_t moves_max = 6;     // in all its lives: leaving and joining again, silences
-  std::uint32_t visits = 0;        // of a guest, in all its lives; 0: it is none
-  io::Duration absence_mean{};     // before each visit
-  client::ClientOptions client{};  // how calls are made; the rest is filled in
+  std::uint32_t moves_max = 6;                // in all its lives: leaving and joining again, silences
+  std::uint32_t visits = 0;                   // of a guest, in all its lives; 0: it is none
+  io::Duration absence_mean{};                // before each visit
+  bool closes = false;                        // its client, to end its last visit
+  std::optional<std::uint32_t> attempts_max;  // of an application, in place of a dead-letter hook
+  client::ClientOptions client{};             // how calls are made; the rest is filled in
   io::Duration report_delay = io::milliseconds(100);
   std::function<io::Instant()> woke_at;  // as in SubmitWatch::ended
   std::uint64_t seed = 0;

@@ -34,7 +34,7 @@ class StreamProgram final : public client::Driver {
   void on_alarm() override {
     for (std::uint64_t left = 1 + choices_.below(kStreamBurstMax); left > 0 && appender()->can_submit();
          --left)
-      appender()->submit({});
+      submit();
     if (--bursts_ > 0) think();
   }
 
@@ -47,7 +47,9 @@ class StreamProgram final : public client::Driver {
     if (!memory_.operations.any_open()) return;
     const auto& failure = appender()->failure();
     if (!failure && (bursts_ > 0 || appender()->outstanding() > 0)) return;
-    if (failure && failure->code != ErrorCode::expired)
+    const bool is_too_large = failure && failure->code == ErrorCode::too_large && is_oversized_;
+    if (is_too_large) oracles_.mark("client.stream_too_large");
+    if (failure && failure->code != ErrorCode::expired && !is_too_large)
       oracles_.gave_up(plan_.self, "client-refused", "a stream was refused: " + failure->text);
     if (failure && appender()->untouched()) say_that_nothing_commits();
     if (appender()->opened() > Index()) oracles_.mark("client.stream_opened_late");
@@ -58,6 +60,15 @@ class StreamProgram final : public client::Driver {
 
  private:
   void think() { set_alarm(ports().clock.now().monotonic + choices_.pause(plan_.think_mean)); }
+
+  void submit() {
+    const bool has_data = plan_.bytes_max > 0 && choices_.one_in(4);
+    const std::vector<std::byte> data(has_data ? choices_.below(plan_.bytes_max + 1) : 0);
+    is_oversized_ = is_oversized_ || data.size() > plan_.bytes_taken;
+    log::TransactionInput input;
+    input.data = data;
+    oracles_.submitted(plan_.appender.group, plan_.appender.session, appender()->submit(input), input);
+  }
 
   // As `reel append` does.
   void say_that_nothing_commits() {
@@ -79,6 +90,7 @@ class StreamProgram final : public client::Driver {
       std::ranges::rotate(options.nodes, std::ranges::find(options.nodes, appender()->target()));
     open_appender(options);
     oracles_.session_opened(options.group, options.session, options.ordered);
+    is_oversized_ = false;
     bursts_ = 1 + choices_.below(kStreamBurstsMax);
     think();
   }
@@ -87,7 +99,8 @@ class StreamProgram final : public client::Driver {
   StreamMemory& memory_;
   Oracles& oracles_;
   ClientChoices choices_;
-  std::uint64_t bursts_ = 0;  // that it has yet to submit
+  std::uint64_t bursts_ = 0;   // that it has yet to submit
+  bool is_oversized_ = false;  // for some node, a transaction of this stream
 };
 
 }  // namespace

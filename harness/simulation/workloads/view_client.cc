@@ -68,6 +68,8 @@ std::optional<ViewContent> parse(std::span<const std::byte> data) {
 
 log::LockKey key_of(std::uint64_t key) { return log::lock_key("view key " + std::to_string(key), 1); }
 
+bool had_no_room(const auto& answer) { return !answer && answer.error().code == ErrorCode::overloaded; }
+
 class ViewProgram final : public io::Host {
  public:
   ViewProgram(io::Ports& ports, const ViewPlan& plan, ViewMemory& memory, ViewTruth& truth, Oracles& oracles,
@@ -119,6 +121,12 @@ class ViewProgram final : public io::Host {
     std::optional<client::SubmitOutcome> committed;
     std::optional<SubmitWatch> watch;  // once it is submitted
   };
+  enum class Request : std::uint8_t { question, flush, close };
+  struct Asked {
+    Request request{};
+    io::Instant ends_by;
+    bool is_too_many = false;
+  };
   struct Ended {
     GroupId group;
     client::SubmitOutcome outcome;
@@ -138,6 +146,7 @@ class ViewProgram final : public io::Host {
   void on_stopped(GroupId group, const client::ViewState& state);
   void see(GroupId group, const log::Transaction& transaction);
   void pass(GroupId group, const log::Transaction& transaction);
+  void stop_at(GroupId group, const log::Transaction& transaction);
   // ---- what it does
   void act();
   void linger();
@@ -168,10 +177,13 @@ class ViewProgram final : public io::Host {
   void check_questions();
   void end(std::uint64_t number, const client::SubmitOutcome& outcome);
   void check_resolved(const Ended& ended, const ResolveResult& result);
-  // Registers a question, and returns what must be called at its end.
-  std::function<void()> question(io::Duration patience = kQuestionPatience);
-  std::uint64_t begin_question(io::Duration patience);
-  void end_question(std::uint64_t number);
+  // Registers a question, and returns what must be called at its end: with whether it was refused for lack of room.
+  std::function<void(bool)> question(Request request = Request::question,
+                                     io::Duration patience = kQuestionPatience);
+  std::uint64_t begin_question(Request request, io::Duration patience);
+  void end_question(std::uint64_t number, bool is_refused = false);
+  std::uint32_t open(Request request) const;
+  void check_room();
 
   SharedClock clock_;
   io::Ports ports_;
@@ -185,7 +197,7 @@ class ViewProgram final : public io::Host {
   std::map<std::uint64_t, client::SubmissionId> submissions_;
   std::vector<Ended> ended_;  // the newest few
   std::uint64_t numbers_ = 0;
-  std::map<std::uint64_t, io::Instant> questions_;  // by number: when they must have ended
+  std::map<std::uint64_t, Asked> questions_;  // that have not ended, by number
   std::uint64_t asked_ = 0;
   std::size_t canaries_ = 0;  // that have succeeded
   bool awaits_canary_ = false;
@@ -229,11 +241,15 @@ void ViewProgram::mount(GroupId group) {
     linger();
     return applied;
   };
-  options.dead_letter = [this](const client::Poison& poison) {
-    const Verdict verdict = judge(poison);
-    linger();
-    return verdict;
-  };
+  if (plan_.attempts_max) {
+    options.apply_attempts_max = *plan_.attempts_max;
+  } else {
+    options.dead_letter = [this](const client::Poison& poison) {
+      const Verdict verdict = judge(poison);
+      linger();
+      return verdict;
+    };
+  }
   options.on_stopped = [this](GroupId of, const client::ViewState& state) {
     on_stopped(of, state);
     linger();
@@ -301,7 +317,9 @@ std::expected<void, std::string> ViewProgram::apply(GroupId group, const log::Tr
     pass(group, transaction);
     return {};
   }
-  ++view.failures;
+  if (before == plan_.attempts_max)
+    complain("view-poison", "a transaction is tried more often than it may be");
+  if (++view.failures == plan_.attempts_max) stop_at(group, transaction);
   oracles_.mark("client.poison");
   if (sort == Sort::throws) throw std::runtime_error("poison");
   return std::unexpected(std::string("poison"));
@@ -323,19 +341,27 @@ Verdict ViewProgram::judge(const client::Poison& poison) {
     pass(poison.partition, poison.transaction);
     return Verdict::skip;
   }
-  // From here on it is known; it is passed when the program says so.
-  see(poison.partition, poison.transaction);
-  view.digests[poison.transaction.id] = io::digest64(poison.transaction.record.data);
-  if (content->client == plan_.self.value && content->life == memory_.lives) {
-    view.own[content->number] = poison.transaction.id;
-  }
+  stop_at(poison.partition, poison.transaction);
   return Verdict::stop;
+}
+
+// From here on it is known; it is passed when the program says so.
+void ViewProgram::stop_at(GroupId group, const log::Transaction& transaction) {
+  View& view = views_[group];
+  see(group, transaction);
+  view.digests[transaction.id] = io::digest64(transaction.record.data);
+  const auto content = parse(transaction.record.data);
+  if (content->client == plan_.self.value && content->life == memory_.lives)
+    view.own[content->number] = transaction.id;
 }
 
 void ViewProgram::on_stopped(GroupId group, const client::ViewState& state) {
   View& view = views_[group];
   if (state.next != view.next) complain("view-poison", "a view stopped elsewhere than at its poison");
-  if (state.status != client::ViewState::Status::failed) return oracles_.mark("client.view_stopped");
+  if (state.status != client::ViewState::Status::failed) {
+    if (view.failures < plan_.attempts_max) complain("view-poison", "a view stops before its last attempt");
+    return oracles_.mark(plan_.attempts_max ? "client.view_out_of_attempts" : "client.view_stopped");
+  }
   if (view.goes_on_at) complain("view-order", "a view is told twice that it has failed");
   if (!state.history_begins) {
     oracles_.gave_up(plan_.self, "feed", state.why);
@@ -388,6 +414,7 @@ void ViewProgram::act() {
   if (!closing_ && more && choices_.one_in(24)) remount(any_partition());
   let_stopped_views_go_on();
   check_questions();
+  check_room();
   if (!more && orders_.empty() && !closing_ && memory_.lives % 2 == 0) close();
   client_->pump();
   const io::Duration pause = choices_.pause(plan_.think_mean);
@@ -509,11 +536,10 @@ void ViewProgram::flush() {
   for (const auto& [number, order] : orders_) {
     if (applied || !order.committed) before.push_back(number);
   }
-  const auto ended = question(timeout);
+  const auto ended = question(Request::flush, timeout);
   client_->flush(applied, timeout, [this, applied, before, due, ended](bool well) {
-    ended();
+    ended(!well && now() < due);
     oracles_.mark(well ? "client.flushed" : "client.flush_late");
-    if (!well && now() < due) complain("flush", "a flush ended badly before its time");
     for (const std::uint64_t number : before) {
       const auto open = orders_.find(number);
       if (well && open != orders_.end() && (applied || !open->second.committed)) {
@@ -523,21 +549,39 @@ void ViewProgram::flush() {
   });
 }
 
-std::function<void()> ViewProgram::question(io::Duration patience) {
-  return [this, number = begin_question(patience)] {
-    end_question(number);
+std::function<void(bool)> ViewProgram::question(Request request, io::Duration patience) {
+  return [this, number = begin_question(request, patience)](bool is_refused) {
+    end_question(number, is_refused);
     linger();
   };
 }
 
-std::uint64_t ViewProgram::begin_question(io::Duration patience) {
-  questions_[++asked_] = now() + patience + kSlack;
+std::uint64_t ViewProgram::begin_question(Request request, io::Duration patience) {
+  questions_.emplace(++asked_,
+                     Asked{request, now() + patience + kSlack, open(request) >= plan_.client.questions_max});
   return asked_;
 }
 
-void ViewProgram::end_question(std::uint64_t number) {
+void ViewProgram::end_question(std::uint64_t number, bool is_refused) {
   check_questions();  // it may have become late since the program last acted
-  if (questions_.erase(number) == 0) complain("question-deadline", "a question was answered twice");
+  const auto ended = questions_.extract(number);
+  if (ended.empty()) return complain("question-deadline", "a question was answered twice");
+  if (!is_refused) return;
+  const Asked& asked = ended.mapped();
+  if (asked.is_too_many) return oracles_.mark("client.no_room_for_a_question");
+  if (asked.request == Request::flush) return complain("flush", "a flush ended badly before its time");
+  complain("question-room", "a question is refused that there was room for");
+}
+
+std::uint32_t ViewProgram::open(Request request) const {
+  const auto is_such = [request](const auto& entry) { return entry.second.request == request; };
+  return static_cast<std::uint32_t>(std::ranges::count_if(questions_, is_such));
+}
+
+// Not within a callback: there some may have ended that are yet to be told of.
+void ViewProgram::check_room() {
+  if (std::max(open(Request::question), open(Request::flush)) > plan_.client.questions_max)
+    complain("question-room", "more questions or flushes are open than may be");
 }
 
 void ViewProgram::ask() {
@@ -550,7 +594,7 @@ void ViewProgram::ask() {
   const TxnId least = linearizable ? std::max(truth_.acknowledged[group], views_[group].next) : TxnId();
   const auto ended = question();
   client_->high_water(group, linearizable, kQuestionPatience, [=, this](const auto& answer) {
-    ended();
+    ended(had_no_room(answer));
     if (!answer) return;
     oracles_.mark("client.high_water");
     if (*answer < least) {
@@ -565,7 +609,7 @@ void ViewProgram::look_up(GroupId group) {
   const TxnId id = TxnId(choices_.below(end.value + 2));
   const auto ended = question();
   client_->lookup(group, id, kQuestionPatience, [=, this](const auto& answer) {
-    ended();
+    ended(had_no_room(answer));
     if (!answer) {
       if (answer.error().code == ErrorCode::malformed) complain("lookup", answer.error().text);
       static_cast<void>(is_dropped(group, id, answer.error()));
@@ -598,11 +642,11 @@ void ViewProgram::query(GroupId group) {
   const TxnId before = oracles_.told(group);
   const auto ended = question();
   client_->query(group, call.question, call.linearizable, kQuestionPatience, [=, this](const auto& answer) {
-    ended();
+    ended(had_no_room(answer));
     if (answer) {
       oracles_.mark("client.queried");
       oracles_.answered(call, before, *answer);
-    } else if (answer.error().code != ErrorCode::deadline_exceeded) {
+    } else if (answer.error().code != ErrorCode::deadline_exceeded && !had_no_room(answer)) {
       oracles_.gave_up(plan_.self, "client-refused", "a query was refused: " + answer.error().text);
     }
   });
@@ -614,7 +658,7 @@ void ViewProgram::resolve_one() {
   const auto told = question();
   client_->resolve(chosen.group, chosen.outcome.session, chosen.outcome.sequence, choices_.one_in(2),
                    kQuestionPatience, [this, chosen, told](const auto& answer) {
-                     told();
+                     told(had_no_room(answer));
                      if (answer) check_resolved(chosen, *answer);
                    });
 }
@@ -654,13 +698,15 @@ void ViewProgram::remount(GroupId group) {
 void ViewProgram::close() {
   closing_ = true;
   // What is outstanding at its timeout is cancelled, and has its grace.
-  client_->close(kQuestionPatience, [this, number = begin_question(kQuestionPatience + kGrace)] {
-    end_question(number);
-    oracles_.mark("client.closed");
-    memory_.closed = true;
-    plan_.canary->end();
-    if (!orders_.empty()) complain("submit-outcome", "a client is closed before its submissions have ended");
-  });
+  client_->close(kQuestionPatience,
+                 [this, number = begin_question(Request::close, kQuestionPatience + kGrace)] {
+                   end_question(number);
+                   oracles_.mark("client.closed");
+                   memory_.closed = true;
+                   plan_.canary->end();
+                   if (!orders_.empty())
+                     complain("submit-outcome", "a client is closed before its submissions have ended");
+                 });
 }
 
 // ---- canary requests ----------------------------------------------------------------------------------------------
@@ -707,7 +753,10 @@ void ViewProgram::commit_canary(GroupId group) {
 void ViewProgram::await_in_view(GroupId group, TxnId id) {
   const bool is_last = (canaries_ + 1) % kCanarySteps.size() == 0;
   if (!is_last || !plan_.is_gentle || views_[group].next != id) return;
-  client_->flush(true, kCanaryPatience, [this](bool well) {
+  if (open(Request::flush) >= plan_.client.questions_max) return;
+  const std::uint64_t number = begin_question(Request::flush, kCanaryPatience);
+  client_->flush(true, kCanaryPatience, [this, number](bool well) {
+    end_question(number);
     if (!well) complain("availability", "a view does not get what its client has committed a second ago");
   });
 }
@@ -720,9 +769,9 @@ void ViewProgram::end_canary(bool has_succeeded) {
 // ---- what it is told ----------------------------------------------------------------------------------------------
 
 void ViewProgram::check_questions() {
-  for (const auto& [number, ends_by] : questions_) {
+  for (const auto& [number, asked] : questions_) {
     // A deadline that passed while the process stood still is met with when it goes on.
-    if (now() > std::max(ends_by, plan_.woke_at() + kGrace + kSlack))
+    if (now() > std::max(asked.ends_by, plan_.woke_at() + kGrace + kSlack))
       complain("question-deadline", "a question ends after it had to");
   }
 }

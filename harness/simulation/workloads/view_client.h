@@ -5,9 +5,11 @@
 // What is demanded of the client, besides what the log's and the locks' oracles know, and submit_watch.h:
 //   view-order      a view is applied to in order of id, each transaction once, from where it was mounted; one that retention
 //                   overtakes fails once, and is mounted again where history begins
-//   view-poison     nothing is applied past a poison transaction that was not skipped; failures are counted
+//   view-poison     nothing is applied past a poison transaction that was not skipped; failures are counted, and without a
+//                   dead-letter hook a view stops after just so many as it was mounted with
 //   submit-outcome  each submission ends once, and as it says: what is told as applied is in the view, and is its own
 //   question-deadline   questions, flushes and closing end in time
+//   question-room   so many questions are open at most as the client has room for, and flushes; only one that is too many is refused
 //   flush           it waits for all that was before it, and is late only after its timeout
 //   high-water      a linearizable one is not below what anybody was told before
 //   lookup          it finds what is committed, and nothing else
@@ -20,6 +22,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "harness/simulation/oracles.h"
@@ -54,10 +57,11 @@ struct ViewPlan {
   std::uint32_t partitions = 1;      // groups 1, 2, …
   std::uint32_t operations = 0;
   std::uint32_t outstanding = 4;
-  bool queries = false;    // the partitions have state machines
-  bool durable = false;    // its views survive a crash; else they begin anew
-  bool troubled = true;    // garbled answers, hardly any time, cancellations, poison
-  bool is_gentle = false;  // no rare branch makes it, or a node, waste time
+  bool queries = false;                       // the partitions have state machines
+  std::optional<std::uint32_t> attempts_max;  // of an application, in place of a dead-letter hook
+  bool durable = false;                       // its views survive a crash; else they begin anew
+  bool troubled = true;                       // garbled answers, hardly any time, cancellations, poison
+  bool is_gentle = false;                     // no rare branch makes it, or a node, waste time
   io::Duration think_mean = io::milliseconds(30);
   client::ClientOptions client{};        // how calls are made; the rest is filled in
   std::function<io::Instant()> woke_at;  // as in SubmitWatch::ended
