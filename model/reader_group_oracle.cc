@@ -42,8 +42,8 @@ ReaderGroupOracle::Finding ReaderGroupOracle::gained(const MemberId& member, Gro
   return std::nullopt;
 }
 
-ReaderGroupOracle::Finding ReaderGroupOracle::handed(const MemberId& member, GroupId group, Epoch epoch,
-                                                     TxnId id) {
+ReaderGroupOracle::Finding ReaderGroupOracle::skipped(const MemberId& member, GroupId group, Epoch epoch,
+                                                      TxnId id) {
   Share* share = find(member, group, epoch);
   if (share == nullptr) {
     return violation("group-order", "transaction ", id, " of group ", group,
@@ -53,12 +53,18 @@ ReaderGroupOracle::Finding ReaderGroupOracle::handed(const MemberId& member, Gro
     return violation("group-order", "transaction ", id, " of group ", group, " was handed over in epoch ",
                      epoch, " where ", share->next, " comes next");
   }
+  ++share->next;
+  return std::nullopt;
+}
+
+ReaderGroupOracle::Finding ReaderGroupOracle::handed(const MemberId& member, GroupId group, Epoch epoch,
+                                                     TxnId id) {
+  if (Finding out_of_order = skipped(member, group, epoch, id)) return out_of_order;
   const auto& [newest, owned] = *generation_of(group, epoch).shares.rbegin();
   if (leases_hold_ && owned.member != member) {
     return violation("group-lease", "transaction ", id, " of group ", group, " was handed over in epoch ",
                      epoch, ", but another member has epoch ", newest);
   }
-  ++share->next;
   return std::nullopt;
 }
 

@@ -36,6 +36,8 @@ class ReaderGroupOracle {
   [[nodiscard]] Finding gained(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
   // A transaction of its share was handed over.
   [[nodiscard]] Finding handed(const MemberId& member, GroupId group, Epoch epoch, TxnId id);
+  // The member has skipped one at which it had stopped. That applies nothing, and needs no lease.
+  [[nodiscard]] Finding skipped(const MemberId& member, GroupId group, Epoch epoch, TxnId id);
   // The member is done with all before `next`. Before it reports that.
   [[nodiscard]] Finding done(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
   // It was told that the group's position is `next` at least.

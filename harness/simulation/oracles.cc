@@ -74,6 +74,7 @@ Oracles::Oracles(std::vector<NodeId> voters, const OracleOptions& options,
       machines_(options.machines ? options.partitions : 0),
       marked_(std::move(marked)) {
   if (options.backups) backups_.emplace();
+  for (model::ReaderGroupOracle& oracle : reader_groups_) oracle.removed();  // history may go before it comes
 }
 
 void Oracles::on_step(const node::Node& node, const io::Now& now, const node::Event& event,
@@ -167,7 +168,7 @@ void Oracles::on_base(NodeId node, const node::NoteApplied& applied) {
   take(log.began(node, applied.next));
 }
 
-// One by one: the reader group may go and come within one entry.
+// One by one: a reader group may go and come within one entry.
 void Oracles::on_commands(const node::NoteApplied& applied) {
   if (applied.identity.index <= cluster_applied_) return;
   cluster_applied_ = applied.identity.index;
@@ -177,15 +178,20 @@ void Oracles::on_commands(const node::NoteApplied& applied) {
     if (const auto* limit = std::get_if<cluster::LimitHistory>(&command))
       times_.limited(limit->group, limit->limits);
     if (const auto* raised = std::get_if<cluster::RaiseLowWater>(&command)) on_low_water(*raised);
-    const bool was_there = cluster_.find(kReaderGroup) != nullptr;
     REEL_CHECK(cluster_.apply(cluster::encode({&command, 1})).has_value());
-    const cluster::ReaderGroup* readers = cluster_.find(kReaderGroup);
-    const auto* removal = std::get_if<cluster::RemoveReaderGroup>(&command);
-    if (was_there && removal != nullptr && removal->name == kReaderGroup) reader_group_.removed();
-    if (readers == nullptr || !reader_group_.is_removed()) continue;
-    for (GroupId group(1); group.value <= cluster_.partitions(); ++group)
-      take(reader_group_.began(group, readers->find(group)->epoch, cluster_.low_water(group)));
+    for (std::size_t readers = 0; readers < kReaderGroups.size(); ++readers)
+      follow_reader_group(readers, command);
   }
+}
+
+void Oracles::follow_reader_group(std::size_t readers, const cluster::Command& applied) {
+  model::ReaderGroupOracle& oracle = reader_groups_[readers];
+  const cluster::ReaderGroup* there = cluster_.find(kReaderGroups[readers]);
+  const auto* removal = std::get_if<cluster::RemoveReaderGroup>(&applied);
+  if (removal != nullptr && removal->name == kReaderGroups[readers]) oracle.removed();
+  if (there == nullptr || !oracle.is_removed()) return;
+  for (GroupId group(1); group.value <= cluster_.partitions(); ++group)
+    take(oracle.began(group, there->find(group)->epoch, cluster_.low_water(group)));
 }
 
 // What came before a base was never here.
@@ -312,28 +318,42 @@ void Oracles::bore_load(std::span<const model::ClientLoad> clients, std::span<co
   take(model::OverloadOracle::steady(answered));
 }
 
-void Oracles::group_gained(const MemberId& member, GroupId group, Epoch epoch, TxnId next) {
-  take(reader_group_.gained(member, group, epoch, next));
+void Oracles::demand_leases() {
+  for (model::ReaderGroupOracle& oracle : reader_groups_) oracle.demand_leases();
 }
 
-void Oracles::group_handed(const MemberId& member, GroupId group, Epoch epoch, TxnId id) {
-  take(reader_group_.handed(member, group, epoch, id));
+void Oracles::group_gained(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch,
+                           TxnId next) {
+  take(reader_groups_.at(readers).gained(member, group, epoch, next));
 }
 
-void Oracles::group_done(const MemberId& member, GroupId group, Epoch epoch, TxnId next) {
-  take(reader_group_.done(member, group, epoch, next));
+void Oracles::group_handed(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch,
+                           TxnId id) {
+  take(reader_groups_.at(readers).handed(member, group, epoch, id));
 }
 
-void Oracles::group_kept(const MemberId& member, GroupId group, Epoch epoch, TxnId next) {
-  take(reader_group_.kept(member, group, epoch, next));
+void Oracles::group_skipped(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch,
+                            TxnId id) {
+  take(reader_groups_.at(readers).skipped(member, group, epoch, id));
 }
 
-void Oracles::group_described(model::ReaderGroupOracle::Position before, const ReaderPosition& answer) {
-  take(reader_group_.described(answer.group, before, {answer.epoch, answer.next}));
+void Oracles::group_done(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch,
+                         TxnId next) {
+  take(reader_groups_.at(readers).done(member, group, epoch, next));
 }
 
-void Oracles::group_gone(GroupId group, model::ReaderGroupOracle::Position before) {
-  take(reader_group_.gone(group, before));
+void Oracles::group_kept(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch,
+                         TxnId next) {
+  take(reader_groups_.at(readers).kept(member, group, epoch, next));
+}
+
+void Oracles::group_described(std::size_t readers, model::ReaderGroupOracle::Position before,
+                              const ReaderPosition& answer) {
+  take(reader_groups_.at(readers).described(answer.group, before, {answer.epoch, answer.next}));
+}
+
+void Oracles::group_gone(std::size_t readers, GroupId group, model::ReaderGroupOracle::Position before) {
+  take(reader_groups_.at(readers).gone(group, before));
 }
 
 void Oracles::finish(std::span<const NodeId> core) {

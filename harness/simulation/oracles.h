@@ -2,6 +2,7 @@
 // client, and every transaction that a reader saw. The first violation stops the run.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -28,8 +29,8 @@ namespace reel::harness {
 
 // The partition of list clients. Locks there are judged by nobody but the checker of their histories.
 inline constexpr GroupId kListGroup{5};
-// The reader group that is judged.
-inline constexpr const char* kReaderGroup = "readers";
+// The reader groups that are judged. A run that has any has the first; whoever speaks of `readers` means an index here.
+inline constexpr std::array<const char*, 2> kReaderGroups{"readers", "latecomers"};
 
 struct OracleOptions {
   std::uint32_t partitions = 1;
@@ -53,7 +54,7 @@ class Oracles final : public node::StepObserver {
   void forgot(NodeId node) { consensus_.forgot(node); }
   // A node is of a release that does not tell its peers the time.
   void excuse_times() { times_.excuse_times(); }
-  void demand_leases() { reader_group_.demand_leases(); }
+  void demand_leases();
   // Says which clients may be told now that they are unauthorized. Without it: none.
   void allow_refusals(std::function<bool(NodeId)> may_be_shut_out) {
     may_be_shut_out_ = std::move(may_be_shut_out);
@@ -80,15 +81,19 @@ class Oracles final : public node::StepObserver {
   void passed(GroupId group, NodeId reader, TxnId next);
   // Of any reader, and of lookups: what it asked for is dropped.
   void truncated(GroupId group, NodeId reader, TxnId next, std::uint64_t time_min, TxnId begins);
-  // Of members of the one reader group (model/reader_group_oracle.h).
-  void group_gained(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
-  void group_handed(const MemberId& member, GroupId group, Epoch epoch, TxnId id);
-  void group_done(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
-  void group_kept(const MemberId& member, GroupId group, Epoch epoch, TxnId next);
-  const model::ReaderGroupOracle& reader_group() const { return reader_group_; }
+  // Of members of a reader group (model/reader_group_oracle.h).
+  void group_gained(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch, TxnId next);
+  void group_handed(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch, TxnId id);
+  void group_skipped(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch, TxnId id);
+  void group_done(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch, TxnId next);
+  void group_kept(std::size_t readers, const MemberId& member, GroupId group, Epoch epoch, TxnId next);
+  const model::ReaderGroupOracle& reader_group(std::size_t readers = 0) const {
+    return reader_groups_.at(readers);
+  }
   // Of its operator.
-  void group_described(model::ReaderGroupOracle::Position before, const ReaderPosition& answer);
-  void group_gone(GroupId group, model::ReaderGroupOracle::Position before);
+  void group_described(std::size_t readers, model::ReaderGroupOracle::Position before,
+                       const ReaderPosition& answer);
+  void group_gone(std::size_t readers, GroupId group, model::ReaderGroupOracle::Position before);
   // Of partitions' state machines (model/state_machine_oracle.h). One is being saved:
   void saves(GroupId group, const SimulatedMachine& machine);
   // What somebody was told is committed; and the answer to a question that was asked when that was `before`.
@@ -130,6 +135,7 @@ class Oracles final : public node::StepObserver {
       violation_ = std::move(violation);
   }
   void on_event(const node::Node& node, const io::Now& now, const node::Event& event);
+  void follow_reader_group(std::size_t readers, const cluster::Command& applied);
   void on_low_water(const cluster::RaiseLowWater& raised);
   void on_note(NodeId node, Incarnation life, const node::Note& note);
   void on_applied(NodeId node, const node::NoteApplied& applied);
@@ -153,7 +159,7 @@ class Oracles final : public node::StepObserver {
   bool has_lists_;
   model::BankOracle bank_;
   std::vector<model::FeedOracle> feeds_;  // likewise
-  model::ReaderGroupOracle reader_group_;
+  std::array<model::ReaderGroupOracle, kReaderGroups.size()> reader_groups_;
   cluster::ClusterState cluster_;
   Index cluster_applied_;
   model::OverloadOracle overload_;

@@ -102,6 +102,7 @@ enum class Place : std::uint32_t {
   attempts_max,
   questions_max,
   guests_close,
+  latecomers,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -407,6 +408,8 @@ void draw_groups(Draw& draw, const SimulationOptions& options, Shape& shape) {
       io::milliseconds(static_cast<std::int64_t>(draw.log_range(Place::group_patience, 200, 3000)));
   shape.group_retention = alone && draw.permille(Place::group_retention, 400);
   draw_attempts_max(draw, shape);
+  if (alone && draw.permille(Place::latecomers, 400))
+    shape.latecomers = static_cast<std::uint32_t>(draw.range(Place::latecomers, 1, 2, 1));
   if (draw.permille(Place::group_admin, 300))
     shape.group_admin_operations =
         static_cast<std::uint32_t>(draw.range(Place::group_admin, 10, 40, 1)) * options.scale;

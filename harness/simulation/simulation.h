@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -318,7 +319,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<StreamMemory>> stream_memories_;
   std::vector<std::unique_ptr<SubmittingMemory>> bank_memories_;
   std::vector<std::unique_ptr<ListMemory>> list_memories_;
-  std::vector<NodeId> members_;  // of the reader group
+  std::vector<NodeId> members_;  // of reader groups
   std::vector<std::unique_ptr<MemberMemory>> member_memories_;
   GroupAdminMemory group_admin_memory_;
   std::unique_ptr<OperatorMemory> operator_memory_;
@@ -328,8 +329,8 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<QueryMemory>> query_memories_;
   std::unique_ptr<BackupMemory> backup_memory_;
   RareCounts rare_counts_{};
-  Rares rare_;                  // told apart by machine
-  bool group_is_read_ = false;  // a member of the reader group takes part that is no guest
+  Rares rare_;                             // told apart by machine
+  std::set<std::size_t> working_readers_;  // the reader groups of which a member takes part that is no guest
   bool operator_takes_part_ = false;
   std::optional<io::Instant> stop_at_;
   std::optional<io::Duration> patience_;

@@ -41,13 +41,15 @@ std::optional<std::string> Simulation::unavailable() const {
     return std::string("the core has settled, and ") + canary.request + " does not succeed; it is client " +
            std::to_string(client.value);
   }
-  if (!group_is_read_) return std::nullopt;
-  const cluster::ReaderGroup* readers = foremost_in(kClusterGroup).cluster_state().find(kReaderGroup);
-  for (GroupId group(1); group.value <= total_; ++group) {
-    const auto* share = readers == nullptr ? nullptr : readers->find(group);
-    if ((share == nullptr ? TxnId() : share->next) < oracles().reader_group().done_with(group))
-      return "the cluster does not keep how far the reader group has come; in group " +
-             std::to_string(group.value);
+  for (const std::size_t readers : working_readers_) {
+    const cluster::ReaderGroup* kept =
+        foremost_in(kClusterGroup).cluster_state().find(kReaderGroups[readers]);
+    for (GroupId group(1); group.value <= total_; ++group) {
+      const auto* share = kept == nullptr ? nullptr : kept->find(group);
+      if ((share == nullptr ? TxnId() : share->next) < oracles().reader_group(readers).done_with(group))
+        return "the cluster does not keep how far the reader group has come; in group " +
+               std::to_string(group.value);
+    }
   }
   return std::nullopt;
 }

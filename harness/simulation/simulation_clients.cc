@@ -252,7 +252,7 @@ void Simulation::add_list_clients() {
 
 void Simulation::add_group_clients() {
   if (shape_.group_members == 0) return;
-  for (std::uint32_t i = 0; i < shape_.group_members; ++i) {
+  for (std::uint32_t i = 0; i < shape_.group_members + shape_.latecomers; ++i) {
     MemberPlan plan;
     plan.call_codec = &wire::kClientCallCodec;
     plan.self = NodeId(kFirstClient + clients_.size());
@@ -265,13 +265,15 @@ void Simulation::add_group_clients() {
     plan.client = shape_.client;
     plan.client.rare = rare_.of({plan.self.value});
     if (options_.setting == Setting::calm) plan.moves_max = 0;
-    if (i < shape_.group_members - shape_.group_guests) {
-      group_is_read_ = group_is_read_ || takes_part(plan.self);
-    } else {
+    if (i >= shape_.group_members) {
+      plan.readers = 1;
+      plan.absence_mean = shape_.storm / 4;
+    } else if (i >= shape_.group_members - shape_.group_guests) {
       plan.visits = shape_.group_visits;
       plan.closes = shape_.guests_close;
       plan.absence_mean = shape_.storm / (2 * std::int64_t{plan.visits});
     }
+    if (plan.visits == 0 && takes_part(plan.self)) working_readers_.insert(plan.readers);
     members_.push_back(plan.self);
     member_memories_.push_back(std::make_unique<MemberMemory>());
     MemberMemory& memory = *member_memories_.back();
@@ -310,6 +312,7 @@ void Simulation::add_group_admin() {
   plan.nodes = voters_;
   plan.operations = static_cast<std::uint32_t>(capped(shape_.group_admin_operations));
   plan.partitions = total_;
+  plan.reader_groups = shape_.latecomers > 0 ? 2 : 1;
   plan.think_mean = shape_.storm / (2 * std::int64_t{shape_.group_admin_operations});
   await("the reader group's operator", plan.self, &group_admin_memory_.answered, plan.operations);
   add_client(

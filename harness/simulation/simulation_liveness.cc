@@ -82,8 +82,10 @@ void Simulation::for_each_following_client(const Visit& visit) const {
   };
   each_of("a teller", bank_memories_, kBankGroup);
   each_of("a list client", list_memories_, kListGroup);
-  for (GroupId group(1); group.value <= total_ && group_is_read_; ++group)
-    visit(Party{"the reader group", 0, group}, oracles().reader_group().done_with(group));
+  for (const std::size_t readers : working_readers_) {
+    for (GroupId group(1); group.value <= total_; ++group)
+      visit(Party{"the reader group", readers, group}, oracles().reader_group(readers).done_with(group));
+  }
   for (std::size_t i = 0; i < view_memories_.size(); ++i) {
     if (view_memories_[i]->closed) continue;
     for (const auto& [group, next] : view_memories_[i]->applied) visit(Party{"a view", i, group}, next);
@@ -525,9 +527,10 @@ std::string Simulation::reader_positions(GroupId group) const {
   const TxnId end = foremost_in(group).group(group)->state().next_id();
   std::string text =
       "; group " + std::to_string(group.value) + " has " + std::to_string(end.value) + " transactions";
-  if (group_is_read_)
-    text +=
-        ", the reader group is done with " + std::to_string(oracles().reader_group().done_with(group).value);
+  for (const std::size_t readers : working_readers_) {
+    text += std::string(", the reader group '") + kReaderGroups[readers] + "' is done with " +
+            std::to_string(oracles().reader_group(readers).done_with(group).value);
+  }
   for (const auto& reader : reader_memories_) {
     if (reader->takes_part && reader->group == group)
       text += ", a reader is at " + std::to_string(reader->position.value);

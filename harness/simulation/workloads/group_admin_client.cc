@@ -21,10 +21,11 @@ class GroupAdmin {
   void run(sim::FiberHost& host) {
     for (; memory_.answered < plan_.operations; ++memory_.answered) {
       host.sleep(choices_.pause(plan_.think_mean));
+      const std::size_t readers = plan_.reader_groups > 1 ? choices_.below(plan_.reader_groups) : 0;
       if (choices_.one_in(8)) {
-        remove(host);
+        remove(host, readers);
       } else {
-        describe(host);
+        describe(host, readers);
       }
     }
   }
@@ -39,26 +40,26 @@ class GroupAdmin {
     return caller.insist<ReaderGroupsResult>(host, call, kTimeout);
   }
 
-  void remove(sim::FiberHost& host) {
-    const auto before = oracles_.reader_group().told(kClusterGroup);
-    const auto removed = ask(host, RemoveReaderGroupCall{kReaderGroup});
+  void remove(sim::FiberHost& host, std::size_t readers) {
+    const auto before = oracles_.reader_group(readers).told(kClusterGroup);
+    const auto removed = ask(host, RemoveReaderGroupCall{kReaderGroups[readers]});
     if (!removed)
       return oracles_.complain("client-refused", "removing the reader group: " + removed.error().text);
     oracles_.mark("operator.group_removed");
-    oracles_.group_gone(kClusterGroup, before);
+    oracles_.group_gone(readers, kClusterGroup, before);
   }
 
-  void describe(sim::FiberHost& host) {
+  void describe(sim::FiberHost& host, std::size_t readers) {
     std::vector<model::ReaderGroupOracle::Position> before;
     for (GroupId group(1); group.value <= plan_.partitions; ++group)
-      before.push_back(oracles_.reader_group().told(group));
-    const auto described = ask(host, ReaderGroupsCall{kReaderGroup});
+      before.push_back(oracles_.reader_group(readers).told(group));
+    const auto described = ask(host, ReaderGroupsCall{kReaderGroups[readers]});
     if (!described && described.error().code == ErrorCode::no_such_reader_group)
-      return oracles_.group_gone(kClusterGroup, before.front());
+      return oracles_.group_gone(readers, kClusterGroup, before.front());
     if (!described)
       return oracles_.complain("client-refused", "describing the reader group: " + described.error().text);
     for (const ReaderPosition& position : described->groups.at(0).positions)
-      oracles_.group_described(before.at(position.group.value - 1), position);
+      oracles_.group_described(readers, before.at(position.group.value - 1), position);
   }
 
   GroupAdminPlan plan_;

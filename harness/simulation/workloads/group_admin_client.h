@@ -1,4 +1,4 @@
-// Somebody who does what `reel admin group` does while the members are at work: describes the reader group, and now and then removes it.
+// Somebody who does what `reel admin group` does while the members are at work: describes a reader group, and now and then removes it.
 // Its members must then begin anew, and come to the end once more (model/reader_group_oracle.h).
 #pragma once
 
@@ -21,7 +21,8 @@ struct GroupAdminPlan {
   std::vector<NodeId> nodes;
   NodeId self;
   std::uint32_t operations = 0;
-  std::uint32_t partitions = 1;  // that there will be
+  std::size_t reader_groups = 1;  // the first so many
+  std::uint32_t partitions = 1;   // that there will be
   io::Duration think_mean = io::milliseconds(300);
 };
 

@@ -40,7 +40,11 @@ class MemberProgram final : public io::Host {
   }
 
   void on_start() override {
-    join_or_stay_away();
+    if (plan_.visits == 0 && plan_.absence_mean.ns > 0) {
+      comes_at_ = now() + choices_.pause(plan_.absence_mean);
+    } else {
+      join_or_stay_away();
+    }
     client_->on_start();
     clock_.wake_program_at(now() + kWorkMean);
   }
@@ -72,6 +76,8 @@ class MemberProgram final : public io::Host {
 
   io::Instant now() const { return ports_.clock.now().monotonic; }
 
+  const char* name() const { return kReaderGroups[plan_.readers]; }
+
   void join_or_stay_away() {
     shares_.clear();
     if (plan_.visits == 0) return join();
@@ -80,7 +86,8 @@ class MemberProgram final : public io::Host {
   void visit() {
     ++memory_.visits;
     comes_at_.reset();
-    goes_at_ = now() + choices_.pause(plan_.patience / 3);  // by then the others have heard of it
+    if (plan_.visits > 0)
+      goes_at_ = now() + choices_.pause(plan_.patience / 3);  // by then the others have heard of it
     join();
   }
 
@@ -91,7 +98,7 @@ class MemberProgram final : public io::Host {
     fails_ = choices_.one_in(4);
     slow_ = by_hand_ && plan_.moves_max > 0 && choices_.one_in(2);
     client::JoinOptions options;
-    options.name = kReaderGroup;
+    options.name = name();
     options.apply = [this](GroupId group, const log::Transaction& transaction) {
       return apply(group, transaction);
     };
@@ -124,7 +131,7 @@ class MemberProgram final : public io::Host {
     options.report_delay = plan_.report_delay;
     options.bytes_total = 4096;
     if (!client_->join(options)) oracles_.complain("group-refused", "a member that has left may not join");
-    member_ = client_->membership(kReaderGroup)->self();
+    member_ = client_->membership(name())->self();
   }
 
   void on_share(const client::ShareChange& change) {
@@ -134,11 +141,11 @@ class MemberProgram final : public io::Host {
       return;
     }
     if (is_refused_) oracles_.complain("group-order", "a member that has failed gains a share");
-    const MemberId self = client_->membership(kReaderGroup)->self();
+    const MemberId self = client_->membership(name())->self();
     if (std::exchange(member_, self) != self) oracles_.mark("group_reader.retired");
     shares_[change.group] = {change.epoch, change.next, change.next};
     oracles_.mark(change.epoch.value > 1 ? "group_reader.share_taken_over" : "group_reader.share_gained");
-    oracles_.group_gained(member_, change.group, change.epoch, change.next);
+    oracles_.group_gained(plan_.readers, member_, change.group, change.epoch, change.next);
     oracles_.feed_opened(change.group, plan_.self, change.next);
   }
 
@@ -177,7 +184,10 @@ class MemberProgram final : public io::Host {
   }
   void pass(GroupId group, TxnId id) {
     Share& share = shares_.at(group);
-    oracles_.group_handed(member_, group, share.epoch, id);
+    oracles_.group_handed(plan_.readers, member_, group, share.epoch, id);
+    move_behind(group, share, id);
+  }
+  void move_behind(GroupId group, Share& share, TxnId id) {
     share.handed = id + 1;
     share.failures = 0;
     if (!by_hand_) be_done(group, share, share.handed);
@@ -185,11 +195,11 @@ class MemberProgram final : public io::Host {
   // Before the client reports it.
   void be_done(GroupId group, Share& share, TxnId next) {
     share.done = next;
-    oracles_.group_done(member_, group, share.epoch, next);
+    oracles_.group_done(plan_.readers, member_, group, share.epoch, next);
   }
   void report_done(GroupId group, Share& share, TxnId next) {
     be_done(group, share, next);
-    client_->done(kReaderGroup, group, share.epoch, next);
+    client_->done(name(), group, share.epoch, next);
   }
 
   // Works on what it was handed, one piece at a time.
@@ -222,11 +232,13 @@ class MemberProgram final : public io::Host {
   // A transaction that it stopped at. What it skips has been handed over, as far as the group is concerned.
   void let_go_on(GroupId group) {
     const bool skips = plan_.attempts_max && choices_.one_in(2);
-    if (!client_->resume(kReaderGroup, group, skips ? client::Verdict::skip : client::Verdict::retry)) return;
+    if (!client_->resume(name(), group, skips ? client::Verdict::skip : client::Verdict::retry)) return;
     oracles_.mark(skips ? "group_reader.skipped_by_hand" : "group_reader.share_resumed");
     Share& share = shares_.at(group);
     share.failures = 0;
-    if (skips) pass(group, share.seen - 1);
+    if (!skips) return;
+    oracles_.group_skipped(plan_.readers, member_, group, share.epoch, share.seen - 1);
+    move_behind(group, share, share.seen - 1);
   }
   void leave() {
     if (std::exchange(leaving_, true)) return;
@@ -234,7 +246,7 @@ class MemberProgram final : public io::Host {
     left_by_ = now() + timeout;
     if (plan_.closes && memory_.visits == plan_.visits)
       return client_->close(timeout, [this] { has_left("group_reader.closed"); });
-    (void)client_->leave(kReaderGroup, timeout, [this](bool known) {
+    (void)client_->leave(name(), timeout, [this](bool known) {
       has_left(known ? "group_reader.left" : "group_reader.left_without_a_word");
     });
   }
@@ -244,7 +256,7 @@ class MemberProgram final : public io::Host {
   }
   void has_left(const char* mark) {
     check_leaving();
-    if (client_->membership(kReaderGroup) != nullptr)
+    if (client_->membership(name()) != nullptr)
       oracles_.complain("group-order", "a member is told that it has left, and is still one");
     oracles_.mark(mark);
     leaving_ = false;
@@ -253,11 +265,11 @@ class MemberProgram final : public io::Host {
 
   void look() {
     memory_.unsettled.clear();
-    const client::Membership* membership = client_->membership(kReaderGroup);
+    const client::Membership* membership = client_->membership(name());
     if (membership == nullptr) return;
     repeats_.tell(membership->repeats(), oracles_);
     for (const client::ShareState& share : membership->shares()) {
-      oracles_.group_kept(member_, share.partition, share.epoch, share.kept);
+      oracles_.group_kept(plan_.readers, member_, share.partition, share.epoch, share.kept);
       if (!share.caught_up) memory_.unsettled.push_back(share);
     }
     // It is busy with a share that the application does not have, or no longer.
@@ -280,7 +292,7 @@ class MemberProgram final : public io::Host {
   bool leaving_ = false;
   io::Instant left_by_;  // if it is
   bool is_refused_ = false;
-  std::optional<io::Instant> comes_at_;  // of a guest that is away
+  std::optional<io::Instant> comes_at_;  // of a guest that is away, or a latecomer
   io::Instant goes_at_ = io::kNever;
   RepeatMarks repeats_;
   std::optional<client::Client> client_;  // last: its callbacks use all of the above
@@ -347,8 +359,10 @@ class Operator {
     oracles_.mark("operator.history_is_dropped");
     const TxnId begins(all.error().limit);
     const std::string where = "history begins with transaction " + std::to_string(begins.value);
-    if (!oracles_.reader_group().is_removed() && begins > oracles_.reader_group().done_with(group)) {
-      return oracles_.complain("retention", where + ", and the reader group has not come so far");
+    for (std::size_t readers = 0; readers < kReaderGroups.size(); ++readers) {
+      const model::ReaderGroupOracle& oracle = oracles_.reader_group(readers);
+      if (!oracle.is_removed() && begins > oracle.done_with(group))
+        return oracles_.complain("retention", where + ", and a reader group has not come so far");
     }
     const auto rest = read(host, group, begins);
     if (!rest && rest.error().code == ErrorCode::truncated && rest.error().limit <= begins.value) {

@@ -10,6 +10,8 @@
 //
 // A guest is a member that comes a few times, hardly long enough to be given a share, and then stays away. Without guests a group
 // never becomes smaller, and the next rebalancing heals whatever the last one has left undone.
+//
+// *Latecomers* are the members of a second reader group. It begins where history does by then, and holds that back like the first.
 #pragma once
 
 #include <cstdint>
@@ -39,12 +41,13 @@ struct MemberPlan {
   const io::ParcelCodec* call_codec = nullptr;
   std::vector<NodeId> nodes;  // the first is asked first
   NodeId self;
+  std::size_t readers = 0;           // its reader group
   CallbackHabits* habits = nullptr;  // outlives the client
   io::Duration patience = io::seconds(1);
-  std::uint32_t moves_max = 6;                // in all its lives: leaving and joining again, silences
-  std::uint32_t visits = 0;                   // of a guest, in all its lives; 0: it is none
-  io::Duration absence_mean{};                // before each visit
-  bool closes = false;                        // its client, to end its last visit
+  std::uint32_t moves_max = 6;  // in all its lives: leaving and joining again, silences
+  std::uint32_t visits = 0;     // of a guest, in all its lives; 0: it is none
+  io::Duration absence_mean{};  // before each visit; of another member, before each life's first joining
+  bool closes = false;          // its client, to end its last visit
   std::optional<std::uint32_t> attempts_max;  // of an application, in place of a dead-letter hook
   client::ClientOptions client{};             // how calls are made; the rest is filled in
   io::Duration report_delay = io::milliseconds(100);
