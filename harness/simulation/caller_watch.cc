@@ -33,7 +33,7 @@ void CallerWatch::on_turn(io::Instant now, io::Instant alarm) {
   for (const Call& call : open_) {
     complain_if(has_slept && alarm > call.expires_max, "a client waits for an answer beyond its timeout");
     if (conduct_.reports && call.conversation->topic == Topic::feed)
-      check_lease(call.conversation->group, alarm);
+      check_lease(call.conversation->group, call.conversation->is_unanswered ? call.made_at : alarm);
   }
 }
 
@@ -71,6 +71,8 @@ void CallerWatch::on_call(io::Instant now, io::CallId id, NodeId to, const Clien
 }
 
 void CallerWatch::on_reply(io::CallId id, const ClientReply* reply) {
+  if (Conversation* answered = conversation_of(id); answered != nullptr && reply != nullptr)
+    answered->is_unanswered = false;
   const std::optional<Call> call = end(id);
   if (!call) return;
   const auto* error = std::get_if<CallError>(reply);
@@ -94,6 +96,7 @@ void CallerWatch::on_reply(io::CallId id, const ClientReply* reply) {
 
 void CallerWatch::on_cancel(io::Instant now, io::CallId id) {
   now_ = now;
+  if (Conversation* left = conversation_of(id)) left->is_unanswered = true;
   const std::optional<Call> call = end(id);
   if (!call) return;
   Conversation& conversation = *call->conversation;
@@ -119,6 +122,11 @@ CallerWatch::Conversation* CallerWatch::conversation_of(const ClientCall& body) 
   if (std::holds_alternative<ReaderGroupCall>(body)) return about(Topic::reports, conduct_.reports);
   const bool writes = std::holds_alternative<AppendCall>(body) || std::holds_alternative<ResolveCall>(body);
   return writes ? about(Topic::writes, conduct_.writes) : nullptr;
+}
+
+CallerWatch::Conversation* CallerWatch::conversation_of(io::CallId id) const {
+  const auto call = std::ranges::find(open_, id, &Call::id);
+  return call == open_.end() ? nullptr : call->conversation;
 }
 
 CallerWatch::Subject CallerWatch::subject_of(const ClientCall& body) {

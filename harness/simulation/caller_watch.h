@@ -11,7 +11,8 @@
 //   progress  while a submit is open and need not wait for its view, no longer than a pause goes by without a write under way. Its
 //             deadline would end one that is forgotten, and with a true outcome
 //   lease     a member reports once in a third of its patience, and has feeds only of shares that the last answer has left it, until
-//             its patience from that report is over; never of one that it has released. The leader's side is in coordinator_watch.h
+//             its patience from that report is over; never of one that it has released. A feed that follows one that was given up
+//             may stay open beyond the patience. The leader's side is in coordinator_watch.h
 //
 // A client is judged by its own clock. Time in which it had asked to be woken, and was not, does not count against it.
 //
@@ -98,7 +99,8 @@ class CallerWatch {
     std::optional<Pace> pace{};
     Subject last{};
     Expectation next{};
-    bool is_confirmed = false;  // a call has succeeded since the last failure
+    bool is_confirmed = false;   // a call has succeeded since the last failure
+    bool is_unanswered = false;  // since a call was given up
     // Since the last success. Calls that were under way together may count as one failure, or each.
     std::uint32_t failures_min = 0;
     std::uint32_t failures_max = 0;
@@ -118,6 +120,7 @@ class CallerWatch {
   };
 
   Conversation* conversation_of(const ClientCall& body);
+  Conversation* conversation_of(io::CallId id) const;
   static Subject subject_of(const ClientCall& body);
   void check_window(const Call& call);
   void check_expectation(const Call& call);

@@ -45,6 +45,8 @@ struct Repeats {
   std::uint64_t overslept = 0;
   // It reports at once: what it would read is dropped, so the share may be another's.
   std::uint64_t doubted = 0;
+  // It need not ask again: a feed has outlasted a lapse.
+  std::uint64_t unparked = 0;
 };
 
 // The pause after the n-th failure in a row: doubles from `min` to `max`, with jitter of a half downwards, drawn by key.

@@ -41,7 +41,13 @@ void GroupReader::lapse(const io::Now& now, Calls& out) {
   if (has_lease(now)) return;
   // It had asked to be woken then.
   if (now.monotonic - lapses_ > options_.patience / 8) ++repeats_.overslept;
+  std::map<GroupId, std::unique_ptr<Reader>> parked;
+  for (auto& [group, share] : shares_) {
+    if (share.reader != nullptr && share.reader->is_asking() && !cut_short_.insert(group).second)
+      parked.emplace(group, std::move(share.reader));
+  }
   lose_all(out);
+  parked_ = std::move(parked);
   if (state_ == State::member) state_ = State::joining;
 }
 
@@ -157,8 +163,16 @@ bool GroupReader::caught_up(GroupId group) const {
 // ---- answers
 
 bool GroupReader::on_reply(io::CallId call, const ClientReply& reply, const io::Now& now, Calls& out) {
+  const auto is_for = [&](GroupId group, const std::unique_ptr<Reader>& reader) {
+    if (reader == nullptr || !reader->on_reply(call, reply, now, out)) return false;
+    cut_short_.erase(group);
+    return true;
+  };
   for (auto& [group, share] : shares_) {
-    if (share.reader != nullptr && share.reader->on_reply(call, reply, now, out)) return true;
+    if (is_for(group, share.reader)) return true;
+  }
+  for (const auto& [group, reader] : parked_) {
+    if (is_for(group, reader)) return true;
   }
   if (!sent_ || sent_->call != call) return false;
   if (const auto* result = std::get_if<ReaderGroupResult>(&reply)) {
@@ -176,6 +190,9 @@ bool GroupReader::on_reply(io::CallId call, const ClientReply& reply, const io::
 bool GroupReader::on_failed(io::CallId call, const io::Now& now, Calls& out) {
   for (auto& [group, share] : shares_) {
     if (share.reader != nullptr && share.reader->on_failed(call, now, out)) return true;
+  }
+  for (const auto& [group, reader] : parked_) {
+    if (reader->on_failed(call, now, out)) return true;
   }
   if (!sent_ || sent_->call != call) return false;
   ++repeats_.failed;
@@ -218,10 +235,10 @@ void GroupReader::take(const ReaderGroupResult& result, Calls& out) {
       it = shares_.erase(it);
     }
   }
-  if (state_ != State::member) return;
   for (const ReaderShare& given : result.shares) {
-    if (!shares_.contains(given.group)) gain(given, result.shares.size());
+    if (state_ == State::member && !shares_.contains(given.group)) gain(given, result.shares.size());
   }
+  close_parked(out);
 }
 
 bool GroupReader::has_come_back(const ReaderShare& share) const {
@@ -253,6 +270,12 @@ void GroupReader::read(GroupId group, Share& share, std::size_t shares) {
   constexpr std::uint64_t kBytesMin = 4096;
   share.revoked = false;
   share.doubted.reset();
+  if (const auto parked = parked_.find(group);
+      parked != parked_.end() && parked->second->next() == share.handed) {
+    share.reader = std::move(parked_.extract(parked).mapped());
+    ++repeats_.unparked;
+    return;
+  }
   ReaderOptions reader;
   reader.nodes = options_.nodes;
   std::rotate(reader.nodes.begin(),
@@ -285,8 +308,13 @@ void GroupReader::lose(GroupId group, Share& share, Calls& out) {
 void GroupReader::lose_all(Calls& out) {
   for (auto& [group, share] : shares_) lose(group, share, out);
   shares_.clear();
+  close_parked(out);
   progress_since_ = io::kNever;
   lapses_ = io::kNever;
+}
+
+void GroupReader::close_parked(Calls& out) {
+  for (const auto& [group, reader] : std::exchange(parked_, {})) reader->close(out);
 }
 
 void GroupReader::on_error(const CallError& error, const io::Now& now, Calls& out) {

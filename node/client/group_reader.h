@@ -16,6 +16,9 @@
 //   the member *retires*: it finishes its work, leaves, and joins as another member, so that all its epochs end.
 // - That a share's history is dropped ends the member only if the coordinator says afterwards that the share is still its own, and
 //   no further: a member cannot know that another one has read on while its clock stood still, or that an old report of its own came late.
+// - A feed answer that holds up the link for longer than the patience ends the lease before it has come, each time. So the second
+//   feed in a row that a lapse would cut short is *parked*: it is not given up, nor is anything more asked for. If the next answer
+//   gives the partition back at that position, it is read on from there.
 //
 // Bounds: one report in flight; each share holds at most one feed answer, of its part of bytes_total and an entry.
 // A report gets more time, up to the patience, when answers are late again and again, or only just in time. Shares are kept if answers
@@ -27,6 +30,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -169,6 +173,7 @@ class GroupReader {
   void revoke(Share& share, Calls& out);
   void lose(GroupId group, Share& share, Calls& out);
   void lose_all(Calls& out);
+  void close_parked(Calls& out);
   void on_error(const CallError& error, const io::Now& now, Calls& out);
   void fall_back(NodeId hint, io::Duration at_least, const io::Now& now);
 
@@ -176,7 +181,9 @@ class GroupReader {
   CallTimeout timeout_;  // of reports
   State state_ = State::joining;
   std::map<GroupId, Share> shares_;
-  std::map<GroupId, Epoch> released_;  // the last of each partition; it outlasts a lapse
+  std::map<GroupId, Epoch> released_;                  // the last of each partition; it outlasts a lapse
+  std::map<GroupId, std::unique_ptr<Reader>> parked_;  // from a lapse to the next answer
+  std::set<GroupId> cut_short_;  // their feed was under way at a lapse, and none has been answered since
   std::vector<ShareChange> changes_;
   std::optional<Sent> sent_;
   io::Instant next_report_{INT64_MIN};

@@ -278,6 +278,38 @@ TEST_F(GroupReaderTest, TellsStandingStillFromGettingNoAnswer) {
   EXPECT_EQ(reader->repeats().overslept, 1u);
 }
 
+class SlowFeed : public GroupReaderTest {
+ protected:
+  static constexpr ReaderShare kShare{GroupId(1), Epoch(1), TxnId(0), false};
+  SlowFeed() {
+    for (int lapses = 0; lapses < 2; ++lapses) {
+      assign({kShare});
+      pass(io::seconds(3));
+      pass(io::seconds(1));
+    }
+  }
+  bool is_cancelled(const OutgoingCall& call) const { return std::ranges::count(cancelled, call.call) > 0; }
+};
+
+// An answer that takes longer than the patience could be asked for, and given up, for ever.
+TEST_F(SlowFeed, OutlastsTheSecondLapseAndIsHandedOverOnlyWithTheShare) {
+  ASSERT_EQ(feeds.size(), 2u);
+  EXPECT_TRUE(is_cancelled(feeds[0]));
+  EXPECT_FALSE(is_cancelled(feeds[1]));
+  feed(kShare.group, 2);
+  EXPECT_TRUE(handed.empty());
+  assign({kShare});
+  EXPECT_TRUE(reader->has_news(kShare.group));
+  EXPECT_EQ(feeds.size(), 2u);
+}
+
+// It could hand over from where the group stood before.
+TEST_F(SlowFeed, IsGivenUpWhenTheGroupHasGoneOn) {
+  assign({{kShare.group, Epoch(3), TxnId(7), false}});
+  EXPECT_TRUE(is_cancelled(feeds.at(1)));
+  EXPECT_EQ(std::get<FeedCall>(feeds.back().body).from, TxnId(7));
+}
+
 class DroppedHistory : public GroupReaderTest {
  protected:
   static constexpr ReaderShare kShare{GroupId(1), Epoch(1), TxnId(0), false};

@@ -89,6 +89,7 @@ class Reader {
 
   // Something came that drain() has not handed over.
   bool has_news() const { return !entries_.empty() || !matches_.empty() || looked_at_ > next_; }
+  bool is_asking() const { return call_.value != 0; }
   // All before it was handed over, or does not match; the next id that drain() may hand over.
   TxnId next() const { return next_; }
   TxnId high_water() const { return high_water_; }  // as of the last answer

@@ -58,6 +58,7 @@ void RepeatMarks::tell(const client::Repeats& now, Oracles& oracles) {
   tell(told_.out_of_order, now.out_of_order, "client.out_of_order");
   tell(told_.overslept, now.overslept, "group_reader.overslept");
   tell(told_.doubted, now.doubted, "group_reader.share_doubted");
+  tell(told_.unparked, now.unparked, "group_reader.feed_outlasted_a_lapse");
 }
 
 AppendProgram::AppendProgram(io::Ports& ports, NodeId self, const AppendPlan& plan, AppendMemory& memory,
