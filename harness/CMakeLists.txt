@@ -19,7 +19,7 @@ target_link_libraries(reel_backup PUBLIC reel_blocking_calls reel_sealed_files r
 add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulation/workloads/bank_operation.cc
             simulation/byte_streams.cc process/child_process.cc simulation/workloads/client_history.cc simulation/cuts.cc
             simulation/disk_survey.cc replay/exploration.cc simulation/forgetting.cc simulation/later_version.cc
-            simulation/workloads/group_admin_client.cc simulation/workloads/stream_client.cc
+            simulation/workloads/group_admin_client.cc simulation/workloads/stream_client.cc simulation/workloads/bulk_client.cc
             simulation/workloads/group_client.cc simulation/workloads/insistent_caller.cc replay/inspection.cc
             process/last_words.cc simulation/workloads/list_client.cc simulation/workloads/lock_client.cc
             simulation/workloads/log_client.cc simulation/mischief.cc simulation/moments.cc simulation/noticed.cc

@@ -1,13 +1,14 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <set>
+#include <optional>
 
 #include "harness/command/command.h"
 #include "harness/command/connect_flags.h"
@@ -16,7 +17,7 @@
 #include "harness/process/random_bits.h"
 #include "harness/real/insistent_call.h"
 #include "io/wire/codec.h"
-#include "node/client/question.h"
+#include "node/client/driver.h"
 #include "node/log/sessions.h"
 
 namespace reel::harness {
@@ -24,8 +25,6 @@ namespace {
 
 // Everything is read and understood before anything is sent.
 constexpr std::size_t kInputBytesMax = 256u << 20;
-// To find out what became of a transaction whose time is up.
-constexpr io::Duration kGrace = io::seconds(10);
 
 struct SubmitFlags {
   ConnectFlags connect;
@@ -78,23 +77,47 @@ std::vector<SubmissionLine> parse_input(const std::string& path) {
 
 // ---- where to
 
-// Of each partition: an index that is applied, and who leads.
-struct Outlook {
-  Index opened;
-  NodeId leader;  // 0: unknown
-};
-using Outlooks = std::map<std::uint32_t, Outlook>;
+using Partitions = std::map<GroupId, client::BulkPartition>;
 
-Outlooks look_ahead(real::Loop& loop, RealClient& client, const SubmitFlags& flags) {
-  Outlooks prospects;
-  const StatusResult status = insist_on_status(
-      loop, client, GroupId(),
-      io::milliseconds(static_cast<std::int64_t>(std::max<std::uint64_t>(flags.deadline_ms, 1))),
-      "nothing was sent");
-  for (const GroupStatus& group : status.groups) {
-    prospects[group.group.value - 1] = {group.session_index(), group.leader};
+std::vector<GroupId> groups_of(const std::vector<SubmissionLine>& lines, std::uint32_t partitions) {
+  std::vector<GroupId> groups;
+  groups.reserve(lines.size());
+  for (const SubmissionLine& line : lines)
+    groups.emplace_back((line.key ? partition_of(*line.key, partitions) : line.partition.value_or(0)) + 1);
+  return groups;
+}
+
+// Those that lines are for. Not every node has heard yet of one that is new.
+Partitions look_ahead(real::Loop& loop, RealClient& client, const std::vector<GroupId>& groups,
+                      io::Duration patience) {
+  const GroupId last = groups.empty() ? GroupId() : std::ranges::max(groups);
+  Partitions known;
+  for (const GroupStatus& group : insist_on_status(loop, client, last, patience, "nothing was sent").groups)
+    known[group.group] = {group.session_index(), group.leader};
+  Partitions used;
+  for (std::size_t line = 0; line < groups.size(); ++line) {
+    const auto found = known.find(groups[line]);
+    if (found == known.end()) {
+      refuse("line " + std::to_string(line + 1) + " is for partition " +
+             std::to_string(groups[line].value - 1) +
+             ", which is not there: see `reel admin partition list`; nothing was sent");
+    }
+    used.insert(*found);
   }
-  return prospects;
+  return used;
+}
+
+// Once a line is sent, that its token is refused no longer says what became of it. Any node tells at once, leader or not.
+void check_token(real::Loop& loop, RealClient& client, const ResolveCall& look) {
+  RealCalls calls(loop, client);
+  calls.out().make(client.nodes().front(), look);
+  for (const auto& reply :
+       calls.wait(calls.now().monotonic + client::Question::kCallTimeout, "nothing was sent")) {
+    const auto* error = reply.body ? std::get_if<CallError>(&*reply.body) : nullptr;
+    if (error != nullptr && error->code == ErrorCode::unauthorized)
+      refuse("the cluster refused (Unauthorized): " + error->text + "; nothing was sent");
+  }
+  calls.cancel_all();
 }
 
 // "0=17,1=23", as the command prints it.
@@ -118,222 +141,100 @@ std::map<std::uint32_t, Index> parse_opened(const std::string& text) {
 
 // ---- the work
 
-// One line, from its first call to its outcome.
+using Kind = client::SubmitOutcome::Kind;
+
+// As in JSON.
+std::string word_for(Kind kind) {
+  std::string word = name_of(kind);
+  word.front() = static_cast<char>(std::tolower(word.front()));
+  return word;
+}
+
+// What became of a line that was sent.
 struct Work {
-  enum class Kind : std::uint8_t { open, committed, conflict, stale, burned, unknown, failed };
-  std::uint32_t partition = 0;
-  Sequence sequence;  // its place among the lines of its partition
-  Kind kind = Kind::open;
-  CommittedRun committed;
+  std::optional<Kind> kind;  // nothing: it is on its way
+  Sequence sequence;         // its place among the lines of its partition
+  TxnId id;
+  std::uint64_t time = 0;
   Refusal refusal;
   std::string why;
   bool forgotten = false;  // what became of it
 };
 
-const char* name_of(Work::Kind kind) {
-  switch (kind) {
-    case Work::Kind::open: return "open";
-    case Work::Kind::committed: return "committed";
-    case Work::Kind::conflict: return "conflict";
-    case Work::Kind::stale: return "stale";
-    case Work::Kind::burned: return "burned";
-    case Work::Kind::unknown: return "unknown";
-    case Work::Kind::failed: return "failed";
-  }
-  return "?";
-}
-
-// Each line is a request of its own, asked until it is answered; when its time is up it is resolved, and so burned if it
-// has not committed. A line's request id is the session and its place among its partition's lines: the same file under the
-// same session means the same requests.
-class SubmitHost final : public io::Host {
+class SubmitProgram final : public client::Driver {
  public:
-  SubmitHost(real::Loop& loop, RealClient& client, const SubmitFlags& flags,
-             const std::vector<SubmissionLine>& lines, std::vector<Work>& works, const SessionId& session,
-             const Outlooks& prospects)
-      : loop_(loop),
-        ports_(client.ports()),
-        nodes_(client.everyone()),
+  SubmitProgram(real::Loop& loop, RealClient& client, const SubmitFlags& flags,
+                const std::vector<SubmissionLine>& lines, const std::vector<GroupId>& groups,
+                client::BulkOptions options)
+      : Driver(client.ports(), wire::kClientCallCodec),
+        loop_(loop),
         cluster_(client.cluster()),
         flags_(flags),
         lines_(lines),
-        works_(works),
-        session_(session),
-        prospects_(prospects) {
+        groups_(groups) {
+    open_bulk_submitter(std::move(options));
     client.attach(*this);
   }
 
-  void on_start() override { pump(); }
-  void on_wake() override { pump(); }
-  void on_reply(io::CallId call, io::Parcel body) override {
-    if (!body.is<ClientReply>()) return on_call_failed(call);
-    if (Asked* asked = owner_of(call))
-      asked->question.on_reply(call, body.get<ClientReply>(), ports_.clock.now());
-    pump();
+  void on_start() override {
+    on_progress();
+    flush();
   }
-  void on_call_failed(io::CallId call) override {
-    if (Asked* asked = owner_of(call)) asked->question.on_failed(call, ports_.clock.now());
-    pump();
+
+  void on_submitted(const client::SubmitOutcome& outcome) override {
+    Work& work = works_[outcome.submit.value - 1];
+    work.kind = outcome.kind;
+    work.id = outcome.id;
+    work.time = outcome.time;
+    work.refusal = outcome.refusal.value_or(Refusal{});
+    if (outcome.error) work.why = std::string(name_of(outcome.error->code)) + ": " + outcome.error->text;
+    work.forgotten = outcome.ending == client::SubmitOutcome::Ending::expired;
+  }
+
+  void on_progress() override {
+    const io::Instant now = ports().clock.now().monotonic;
+    while (!interrupted_ && works_.size() < lines_.size() && bulk_submitter()->can_submit()) {
+      const SubmissionLine& line = lines_[works_.size()];
+      const GroupId group = groups_[works_.size()];
+      const auto patience_ms = static_cast<std::int64_t>(line.deadline_ms.value_or(flags_.deadline_ms));
+      bulk_submitter()->submit(group, line.record(cluster_), now + io::milliseconds(patience_ms));
+      works_.emplace_back().sequence = bulk_submitter()->last_sequence(group);
+    }
+    print();
+    if (bulk_submitter()->idle()) loop_.stop();
   }
 
   // What was sent is waited for, so that its outcome is known; a second time ends at once.
   void interrupt() {
-    if (interrupted_) {
-      for (const auto& [line, asked] : asked_) works_[line].kind = Work::Kind::unknown;
-      loop_.stop();
-    }
-    interrupted_ = true;
-    pump();
+    if (!std::exchange(interrupted_, true)) return;
+    for (Work& work : works_) work.kind = work.kind.value_or(Kind::unknown);
+    print();
+    loop_.stop();
   }
   bool interrupted() const { return interrupted_; }
+  // Of the first lines; the others were not sent.
+  const std::vector<Work>& works() const { return works_; }
 
  private:
-  struct Asked {
-    client::Question question;
-    bool resolves = false;
-  };
-
-  // A session remembers so many requests: none may fall far behind the others.
-  bool has_more() const {
-    const bool far = !asked_.empty() && next_ - asked_.begin()->first >= log::kSessionWindow / 2;
-    return !interrupted_ && next_ < works_.size() && asked_.size() < flags_.outstanding && !far;
-  }
-
-  Asked* owner_of(io::CallId call) {
-    const auto owner = owners_.extract(call);
-    if (owner.empty()) return nullptr;
-    const auto found = asked_.find(owner.mapped());
-    return found == asked_.end() ? nullptr : &found->second;
-  }
-
-  void ask(std::size_t line, ClientCall body, io::Duration patience, bool resolves) {
-    const Work& work = works_[line];
-    client::QuestionOptions options;
-    options.nodes = nodes_;
-    options.first = static_cast<std::size_t>(
-        std::find(nodes_.begin(), nodes_.end(), prospects_.at(work.partition).leader) - nodes_.begin());
-    options.body = std::move(body);
-    options.deadline = ports_.clock.now().monotonic + patience;
-    options.seed = line;
-    asked_.insert_or_assign(line, Asked{client::Question(std::move(options)), resolves});
-  }
-
-  void begin(std::size_t line) {
-    const Work& work = works_[line];
-    AppendCall append;
-    append.group = GroupId(work.partition + 1);
-    append.session = session_;
-    append.opened = prospects_.at(work.partition).opened;
-    append.first = work.sequence;
-    append.count = 1;
-    append.block = lines_[line].record(cluster_);
-    const std::uint64_t patience_ms = lines_[line].deadline_ms.value_or(flags_.deadline_ms);
-    ask(line, std::move(append), io::milliseconds(static_cast<std::int64_t>(patience_ms)), false);
-  }
-
-  void resolve(std::size_t line) {
-    const Work& work = works_[line];
-    ask(line,
-        ResolveCall{GroupId(work.partition + 1), session_, prospects_.at(work.partition).opened,
-                    work.sequence},
-        kGrace, true);
-  }
-
-  void pump() {
-    const io::Now now = ports_.clock.now();
-    while (has_more()) begin(next_++);
-    io::Instant alarm = io::kNever;
-    for (auto at = asked_.begin(); at != asked_.end();) {
-      const std::size_t line = at->first;
-      Asked& asked = at->second;
-      asked.question.pump(now, calls_);
-      for (; owned_ < calls_.calls().size(); ++owned_) owners_.emplace(calls_.calls()[owned_].call, line);
-      const bool done = asked.question.answer() && end(line, asked);
-      if (asked.question.answer() && !done) {
-        resolve(line);  // pumped below, or in the next turn
-        alarm = now.monotonic;
-      }
-      alarm = std::min(alarm, asked.question.deadline());
-      at = done ? asked_.erase(at) : std::next(at);
-    }
-    send();
-    const bool more = has_more();
-    ports_.clock.wake_at(more ? now.monotonic : alarm);
-    print();
-    if (asked_.empty() && !more) loop_.stop();
-  }
-
-  void send() {
-    owned_ = 0;
-    for (const io::CallId cancelled : std::exchange(calls_.cancels(), {})) {
-      owners_.erase(cancelled);
-      ports_.remote.cancel(cancelled);
-    }
-    for (client::OutgoingCall& call : std::exchange(calls_.calls(), {})) {
-      ports_.remote.call(call.to, call.call, io::Parcel::of(std::move(call.body), wire::kClientCallCodec));
-    }
-  }
-
-  // False: what became of it must be asked.
-  bool end(std::size_t line, const Asked& asked) {
-    Work& work = works_[line];
-    const client::Answer& answer = *asked.question.answer();
-    if (!answer) {
-      const CallError& error = answer.error();
-      if (error.code == ErrorCode::deadline_exceeded && !asked.resolves) return false;
-      work.why = std::string(reel::name_of(error.code)) + ": " + error.text;
-      const bool open = error.code == ErrorCode::deadline_exceeded || error.code == ErrorCode::expired;
-      // Limits and tokens are each node's own, and change: an earlier copy may have been taken.
-      if (!open && asked.question.repeated() && !asked.resolves) return false;
-      work.kind = open || asked.resolves ? Work::Kind::unknown : Work::Kind::failed;
-      work.forgotten = error.code == ErrorCode::expired;
-      return true;
-    }
-    prospects_.at(work.partition).leader = asked.question.target();
-    if (const auto* resolved = std::get_if<ResolveResult>(&*answer)) {
-      work.kind = work.why.empty() ? Work::Kind::burned : Work::Kind::failed;
-      if (resolved->committed) {
-        work.kind = Work::Kind::committed;
-        work.committed = *resolved->committed;
-        work.why.clear();
-      }
-      return true;
-    }
-    const auto& result = std::get<AppendResult>(*answer);
-    if (!result.runs.empty()) {
-      work.kind = Work::Kind::committed;
-      work.committed = result.runs.front();
-    } else if (!result.refusals.empty()) {
-      work.refusal = result.refusals.front();
-      work.kind = work.refusal.code == RefusalCode::conflict ? Work::Kind::conflict
-                  : work.refusal.code == RefusalCode::stale  ? Work::Kind::stale
-                                                             : Work::Kind::burned;
-    } else {
-      work.kind = Work::Kind::unknown;
-      work.why = "the node answered with something else: check its version";
-    }
-    return true;
-  }
-
   // In the order of the lines.
   void print() {
     if (!flags_.json) return;
     std::string text;  // that it cannot be written is found at the end
-    for (; printed_ < works_.size() && works_[printed_].kind != Work::Kind::open; ++printed_) {
+    for (; printed_ < works_.size() && works_[printed_].kind; ++printed_) {
       const Work& work = works_[printed_];
       nlohmann::ordered_json object{{"line", printed_ + 1},
-                                    {"partition", work.partition},
+                                    {"partition", groups_[printed_].value - 1},
                                     {"sequence", work.sequence.value},
-                                    {"outcome", name_of(work.kind)}};
-      if (work.kind == Work::Kind::committed) {
-        object["id"] = work.committed.id.value;
-        object["time"] = work.committed.time;
-      } else if (work.kind == Work::Kind::conflict) {
+                                    {"outcome", word_for(*work.kind)}};
+      if (work.kind == Kind::committed) {
+        object["id"] = work.id.value;
+        object["time"] = work.time;
+      } else if (work.kind == Kind::conflict) {
         const SubmissionLine::Lock lock = lines_[printed_].lock(work.refusal.lock);
         object["lock"] = lock.mode;
         object["key"] = lock.key;
         object["id"] = work.refusal.id.value;
-      } else if (work.kind == Work::Kind::stale) {
+      } else if (work.kind == Kind::stale) {
         object["floor"] = work.refusal.id.value;
       }
       if (!work.why.empty()) object["error"] = work.why;
@@ -345,19 +246,11 @@ class SubmitHost final : public io::Host {
   }
 
   real::Loop& loop_;
-  io::Ports& ports_;
-  std::vector<NodeId> nodes_;
   io::ClusterId cluster_;
   const SubmitFlags& flags_;
   const std::vector<SubmissionLine>& lines_;
-  std::vector<Work>& works_;
-  SessionId session_;
-  Outlooks prospects_;
-  client::Calls calls_;
-  std::size_t owned_ = 0;
-  std::map<io::CallId, std::size_t> owners_;
-  std::map<std::size_t, Asked> asked_;  // by line
-  std::size_t next_ = 0;
+  const std::vector<GroupId>& groups_;
+  std::vector<Work> works_;
   std::size_t printed_ = 0;
   bool interrupted_ = false;
 };
@@ -366,50 +259,31 @@ class SubmitHost final : public io::Host {
 
 std::string why_not(const Work& work, const SubmissionLine& line) {
   const std::string id = std::to_string(work.refusal.id.value);
-  switch (work.kind) {
-    case Work::Kind::conflict: {
+  switch (work.kind.value_or(Kind::unknown)) {
+    case Kind::conflict: {
       const SubmissionLine::Lock lock = line.lock(work.refusal.lock);
       return "conflicts: transaction " + id + " changed the key '" + shown(lock.key) + "' of its " +
              lock.mode + " lock: apply the feed up to " + id + ", and submit what follows from that";
     }
-    case Work::Kind::stale:
+    case Kind::stale:
       return "is stale: which keys were changed before transaction " + id +
              " is forgotten: apply the feed, and "
              "submit what follows from that";
-    case Work::Kind::burned: return "is burned: it never commits";
-    case Work::Kind::failed: return "failed: " + work.why;
+    case Kind::burned: return "is burned: it never commits";
+    case Kind::failed: return "failed: " + work.why;
     default: break;
   }
-  return "has an unknown outcome (" + (work.why.empty() ? std::string("interrupted") : work.why) +
+  return "has an unknown outcome (" + work.why +
          "): " + (work.forgotten ? "look for it with `reel feed`" : "repeat the command with its session");
-}
-
-// Where each line goes, and its request's number there.
-std::vector<Work> plan(const std::vector<SubmissionLine>& lines, std::uint32_t partitions,
-                       const Outlooks& prospects) {
-  std::vector<Work> works;
-  std::map<std::uint32_t, Sequence> last;
-  for (const SubmissionLine& line : lines) {
-    Work work;
-    work.partition = line.key ? partition_of(*line.key, partitions) : line.partition.value_or(0);
-    if (!prospects.contains(work.partition)) {
-      refuse("line " + std::to_string(works.size() + 1) + " is for partition " +
-             std::to_string(work.partition) +
-             ", which is not there: see `reel admin partition list`; nothing was sent");
-    }
-    work.sequence = ++last[work.partition];
-    works.push_back(work);
-  }
-  return works;
 }
 
 // An id that is not committed can not have been applied. (A node would wait until it knows more; that can be never.)
 void check_based_on(real::Loop& loop, RealClient& client, const std::vector<SubmissionLine>& lines,
-                    const std::vector<Work>& works, io::Duration patience) {
+                    const std::vector<GroupId>& groups, io::Duration patience) {
   std::map<std::uint32_t, TxnId> ends;
   for (std::size_t line = 0; line < lines.size(); ++line) {
     if (!lines[line].based_on) continue;
-    const std::uint32_t partition = works[line].partition;
+    const std::uint32_t partition = groups[line].value - 1;
     if (!ends.contains(partition)) {
       const HighWaterCall call{GroupId(partition + 1), true};
       const ClientReply reply = insist(loop, client, call, patience, "nothing was sent");
@@ -428,13 +302,11 @@ void check_based_on(real::Loop& loop, RealClient& client, const std::vector<Subm
 }
 
 // What a repetition has to be told.
-std::string opened_text(const std::vector<Work>& works, const Outlooks& prospects) {
-  std::set<std::uint32_t> used;
-  for (const Work& work : works) used.insert(work.partition);
+std::string opened_text(const Partitions& partitions) {
   std::string text;
-  for (const std::uint32_t partition : used) {
-    const Index opened = prospects.at(partition).opened;
-    text += (text.empty() ? "" : ",") + std::to_string(partition) + "=" + std::to_string(opened.value);
+  for (const auto& [group, partition] : partitions) {
+    text += (text.empty() ? "" : ",") + std::to_string(group.value - 1) + "=" +
+            std::to_string(partition.opened.value);
   }
   return text;
 }
@@ -442,30 +314,31 @@ std::string opened_text(const std::vector<Work>& works, const Outlooks& prospect
 Exit report(const SubmitFlags& flags, const std::vector<SubmissionLine>& lines,
             const std::vector<Work>& works, const SessionId& session, const std::string& opened,
             bool interrupted) {
-  std::map<std::string, std::size_t> counts;
-  for (const Work& work : works) ++counts[name_of(work.kind)];
-  const std::size_t committed = counts["committed"];
+  const auto count = [&works](Kind kind) {
+    return static_cast<std::size_t>(std::ranges::count(works, kind, &Work::kind));
+  };
+  const std::size_t committed = count(Kind::committed);
   if (flags.json) {
-    nlohmann::ordered_json object{{"session", text_of(session)}, {"opened", opened}, {"lines", works.size()}};
-    for (const auto kind : {Work::Kind::committed, Work::Kind::conflict, Work::Kind::stale,
-                            Work::Kind::burned, Work::Kind::failed, Work::Kind::unknown}) {
-      object[name_of(kind)] = counts[name_of(kind)];
-    }
-    object["unsent"] = counts["open"];
+    nlohmann::ordered_json object{{"session", text_of(session)}, {"opened", opened}, {"lines", lines.size()}};
+    for (const Kind kind :
+         {Kind::committed, Kind::conflict, Kind::stale, Kind::burned, Kind::failed, Kind::unknown})
+      object[word_for(kind)] = count(kind);
+    object["unsent"] = lines.size() - works.size();
     fmt::print("{}\n", object.dump());
   } else {
-    fmt::print("session {}: {} of {} committed\n", text_of(session), committed, works.size());
+    fmt::print("session {}: {} of {} committed\n", text_of(session), committed, lines.size());
   }
   std::fflush(stdout);
-  if (committed == works.size()) return Exit::ok;
-  const auto first = std::find_if(works.begin(), works.end(),
-                                  [](const Work& work) { return work.kind != Work::Kind::committed; });
-  const auto line = static_cast<std::size_t>(first - works.begin());
-  if (interrupted) {
-    refuse("interrupted; " + std::to_string(committed) + " of " + std::to_string(works.size()) +
-           " were committed: repeat the command with --session " + text_of(session) + " --opened " + opened);
+  if (committed == lines.size()) return Exit::ok;
+  if (interrupted || works.size() < lines.size()) {
+    refuse((interrupted ? "interrupted; " : "a node has refused the token; ") + std::to_string(committed) +
+           " of " + std::to_string(lines.size()) + " were committed: repeat the command with --session " +
+           text_of(session) + " --opened " + opened);
   }
-  refuse(std::to_string(works.size() - committed) + " of " + std::to_string(works.size()) +
+  const auto first =
+      std::ranges::find_if(works, [](const Work& work) { return work.kind != Kind::committed; });
+  const auto line = static_cast<std::size_t>(first - works.begin());
+  refuse(std::to_string(lines.size() - committed) + " of " + std::to_string(lines.size()) +
          " were not committed; line " + std::to_string(line + 1) + " " + why_not(*first, lines[line]));
 }
 
@@ -497,28 +370,32 @@ Exit submit(const SubmitFlags& flags) {
   }
   real::Loop::capture_stop_signals();
   real::Loop loop;
-  SubmitHost* submitting = nullptr;
+  SubmitProgram* submitting = nullptr;
   loop.on_stop_signal([&](int) { submitting == nullptr ? loop.stop() : submitting->interrupt(); });
   RealClient client(loop, flags.connect);
-  Outlooks prospects = look_ahead(loop, client, flags);
+  const std::vector<GroupId> groups = groups_of(lines, flags.partitions);
+  const io::Duration patience = io::milliseconds(static_cast<std::int64_t>(flags.deadline_ms));
+  Partitions partitions = look_ahead(loop, client, groups, patience);
   if (!flags.session.empty()) {
-    for (auto& [partition, prospect] : prospects) {
-      const auto said = opened.find(partition);
-      prospect.opened = said == opened.end() ? Index() : said->second;
+    for (auto& [group, partition] : partitions) {
+      const auto said = opened.find(group.value - 1);
+      partition.opened = said == opened.end() ? Index() : said->second;
     }
   }
   const std::uint64_t drawn = random_bits();
   const SessionId session =
       flags.session.empty() ? SessionId{drawn, random_bits()} : *parse_session(flags.session);
-  std::vector<Work> works = plan(lines, flags.partitions, prospects);
-  const io::Duration patience = io::milliseconds(static_cast<std::int64_t>(flags.deadline_ms));
-  check_based_on(loop, client, lines, works, patience);
+  if (!groups.empty()) check_token(loop, client, {groups.front(), session, Index(), Sequence(1), false});
+  check_based_on(loop, client, lines, groups, patience);
   if (loop.heard_stop_signal()) refuse("interrupted: nothing was sent");
-  SubmitHost host(loop, client, flags, lines, works, session, prospects);
-  submitting = &host;
-  host.on_start();
-  if (!works.empty()) loop.run();
-  return report(flags, lines, works, session, opened_text(works, prospects), host.interrupted());
+  SubmitProgram program(loop, client, flags, lines, groups,
+                        {client.everyone(), session, partitions, flags.outstanding});
+  submitting = &program;
+  if (!lines.empty()) {
+    program.on_start();
+    loop.run();
+  }
+  return report(flags, lines, program.works(), session, opened_text(partitions), program.interrupted());
 }
 
 }  // namespace

@@ -800,6 +800,30 @@ class Submit(Contract):
                                                *cluster.connect(*cluster.processes), "--json"))
         self.assertEqual(len(cluster.read(*cluster.processes)), count + 100)
 
+    def test_a_file_is_repeated_after_a_limit_has_fallen(self):
+        """A line that the first run has committed is too large for the second, and could be said to have failed."""
+        cluster = self.cluster(nodes=1)
+        command = ("submit", self.file({"data": "x" * 2000}), *cluster.connect(), "--session", SESSION, "--json")
+        first = self.succeeds(*command)
+        cluster.kill(1)
+        cluster.settings = "limits = { transaction_kib = 1 }\n"
+        cluster.start(1)
+        self.assertEqual(self.succeeds(*command), first)
+        self.refused(FINDING, ["line 1 failed", "TooLarge"], *command[:-3])
+
+    def test_a_token_that_may_only_read(self):
+        """Its lines could be sent, and then nobody would know what became of them."""
+        cluster = self.cluster(nodes=1)
+        reader = self.directory / "reader"
+        reader.touch(mode=0o600)
+        reader.write_text("7" * 64 + "\n")
+        cluster.kill(1)
+        with cluster.token_file.open("a") as tokens:
+            tokens.write("read " + reader.read_text())
+        cluster.start(1)
+        self.refused(FINDING, ["Unauthorized", "nothing was sent"], "submit", self.file({"data": "x"}),
+                     *cluster.connect()[:2], "--token-file", reader)
+
     def test_a_deadline_ends_it_for_good(self):
         """A line whose time is up must be known to be lost, or to be unknown: never both said and done."""
         cluster = self.cluster()

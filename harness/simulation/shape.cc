@@ -103,6 +103,7 @@ enum class Place : std::uint32_t {
   questions_max,
   guests_close,
   latecomers,
+  bulk_clients,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -352,11 +353,18 @@ void draw_call_limits(Draw& draw, bool splits, Shape& shape) {
   }
 }
 
-void draw_streams(Draw& draw, const SimulationOptions& options, Shape& shape) {
-  if (options.workload != Workload::locks || !draw.dimension(Place::streams)) return;
-  shape.stream_clients = static_cast<std::uint32_t>(draw.range(Place::streams, 1, 3));
-  shape.streams = static_cast<std::uint32_t>(draw.range(Place::streams, 10, 60, 1)) * options.scale;
-  draw_call_limits(draw, false, shape);
+// Those who do what `reel append` and `reel submit` do.
+void draw_commands(Draw& draw, const SimulationOptions& options, Shape& shape) {
+  if (options.workload != Workload::locks) return;
+  if (draw.dimension(Place::streams)) {
+    shape.stream_clients = static_cast<std::uint32_t>(draw.range(Place::streams, 1, 3));
+    shape.streams = static_cast<std::uint32_t>(draw.range(Place::streams, 10, 60, 1)) * options.scale;
+  }
+  if (draw.dimension(Place::bulk_clients)) {
+    shape.bulk_clients = static_cast<std::uint32_t>(draw.range(Place::bulk_clients, 1, 2));
+    shape.bulk_files = static_cast<std::uint32_t>(draw.range(Place::bulk_clients, 5, 30, 1)) * options.scale;
+  }
+  if (shape.stream_clients + shape.bulk_clients > 0) draw_call_limits(draw, false, shape);
 }
 
 // Fewer sessions than there are clients would leave none of them one that lasts for a call.
@@ -637,7 +645,7 @@ Shape draw_shape(const SimulationOptions& wanted, sim::Decisions& decisions) {
         static_cast<std::uint32_t>(draw.range(Place::log_operations, 20, 80)) * options.scale;
   }
   draw_locks(draw, options, shape);
-  draw_streams(draw, options, shape);
+  draw_commands(draw, options, shape);
   draw_bank(draw, options, shape);
   draw_lists(draw, options, shape);
   draw_groups(draw, options, shape);

@@ -105,7 +105,7 @@ struct ReaderShape {
 
 // What one node takes of a client, in place of node::GroupOptions'.
 struct CallLimits {
-  static constexpr std::uint32_t kBytesMost = 64;  // as of the data of list clients and streams
+  static constexpr std::uint32_t kBytesMost = 64;  // as of the data of list clients, streams and files
   std::uint32_t transaction_bytes_max = 0;
   std::uint32_t call_transactions_max = 0;
 };
@@ -122,6 +122,8 @@ struct Shape {
   std::uint32_t lock_keys = 8;               // shared by all of them
   std::uint32_t stream_clients = 0;          // that append among them, each time in a new session
   std::uint32_t streams = 0;                 // of each
+  std::uint32_t bulk_clients = 0;            // that submit files there, and to the partition before
+  std::uint32_t bulk_files = 0;              // of each
   std::uint32_t bank_clients = 0;            // tellers of the bank
   std::uint32_t bank_operations = 0;         // of each
   std::uint32_t bank_accounts = 4;           // shared by all of them; at least 2

@@ -26,6 +26,7 @@
 #include "harness/simulation/traffic.h"
 #include "harness/simulation/workloads/backup_client.h"
 #include "harness/simulation/workloads/bank_client.h"
+#include "harness/simulation/workloads/bulk_client.h"
 #include "harness/simulation/workloads/canary.h"
 #include "harness/simulation/workloads/group_admin_client.h"
 #include "harness/simulation/workloads/group_client.h"
@@ -168,6 +169,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   void add_log_clients();
   void add_lock_clients();
   void add_stream_clients();
+  void add_bulk_clients();
   void add_bank_clients();
   void add_list_clients();
   void add_group_clients();
@@ -317,6 +319,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::vector<std::unique_ptr<LogClientMemory>> log_memories_;
   std::vector<std::unique_ptr<LockClientMemory>> lock_memories_;
   std::vector<std::unique_ptr<StreamMemory>> stream_memories_;
+  std::vector<std::unique_ptr<BulkMemory>> bulk_memories_;
   std::vector<std::unique_ptr<SubmittingMemory>> bank_memories_;
   std::vector<std::unique_ptr<ListMemory>> list_memories_;
   std::vector<NodeId> members_;  // of reader groups

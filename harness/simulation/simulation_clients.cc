@@ -51,6 +51,7 @@ void Simulation::add_clients() {
   add_log_clients();
   add_lock_clients();
   add_stream_clients();
+  add_bulk_clients();
   add_bank_clients();
   add_list_clients();
   add_group_clients();
@@ -202,6 +203,28 @@ void Simulation::add_stream_clients() {
     await("a stream client", plan.self, &memory.operations.ended, plan.streams);
     add_client(plan.self, Conduct{.writes = pace_of(plan.appender)}, [this, plan, &memory](io::Ports& ports) {
       return make_stream_client(ports, plan, memory, oracles(), world().decisions());
+    });
+  }
+}
+
+void Simulation::add_bulk_clients() {
+  for (std::uint32_t i = 0; i < shape_.bulk_clients; ++i) {
+    BulkPlan plan;
+    plan.self = NodeId(kFirstClient + clients_.size());
+    plan.nodes = nodes_from_anywhere(plan.self);
+    plan.rare = rare_.of({plan.self.value});
+    plan.files = static_cast<std::uint32_t>(capped(shape_.bulk_files));
+    plan.keys = shape_.lock_keys;
+    plan.think_mean = shape_.storm / (4 * std::int64_t{shape_.bulk_files});
+    plan.impatient = options_.setting != Setting::calm;
+    plan.bytes_max = CallLimits::kBytesMost;
+    plan.bytes_taken = bytes_taken(shape_);
+    plan.woke_at = [this, self = plan.self] { return world().woke_at(self); };
+    BulkMemory& memory = *bulk_memories_.emplace_back(std::make_unique<BulkMemory>());
+    await("a bulk client", plan.self, &memory.operations.ended, plan.files);
+    // No pace: each line has its own.
+    add_client(plan.self, Conduct{}, [this, plan, &memory](io::Ports& ports) {
+      return make_bulk_client(ports, plan, memory, oracles(), world().decisions());
     });
   }
 }

@@ -14,6 +14,10 @@ Reader& Driver::open_reader(const ReaderOptions& options) {
 
 Submitter& Driver::open_submitter(const SubmitterOptions& options) { return submitter_.emplace(options); }
 
+BulkSubmitter& Driver::open_bulk_submitter(BulkOptions options) {
+  return bulk_submitter_.emplace(std::move(options));
+}
+
 io::CallId Driver::call(NodeId to, ClientCall body) { return calls_.make(to, std::move(body)); }
 
 void Driver::on_wake() {
@@ -30,6 +34,7 @@ void Driver::on_reply(io::CallId call, io::Parcel body) {
   const io::Now now = ports_.clock.now();
   bool taken = appender_ && appender_->on_reply(call, reply, now, calls_, outcomes_);
   taken = taken || (submitter_ && submitter_->on_reply(call, reply, now, calls_));
+  taken = taken || (bulk_submitter_ && bulk_submitter_->on_reply(call, reply, now));
   for (auto& reader : readers_) {
     if (taken) break;
     taken = reader->on_reply(call, reply, now, calls_);
@@ -42,6 +47,7 @@ void Driver::on_call_failed(io::CallId call) {
   const io::Now now = ports_.clock.now();
   bool taken = appender_ && appender_->on_failed(call, now, calls_);
   taken = taken || (submitter_ && submitter_->on_failed(call, now, calls_));
+  taken = taken || (bulk_submitter_ && bulk_submitter_->on_failed(call, now));
   for (auto& reader : readers_) {
     if (taken) break;
     taken = reader->on_failed(call, now, calls_);
@@ -60,6 +66,9 @@ void Driver::settle() {
   if (submitter_) {
     for (const SubmitOutcome& outcome : submitter_->take_outcomes()) on_submitted(outcome);
   }
+  if (bulk_submitter_) {
+    for (const SubmitOutcome& outcome : bulk_submitter_->take_outcomes()) on_submitted(outcome);
+  }
   for (std::size_t i = 0; i < readers_.size(); ++i) {
     readers_[i]->drain([this](const log::Transaction& transaction) { on_transaction(transaction); });
   }
@@ -75,6 +84,7 @@ void Driver::flush() {
     submitter_->delay_new_calls(now.monotonic - began.monotonic);
   }
   if (appender_) appender_->pump(now, calls_);
+  if (bulk_submitter_) bulk_submitter_->pump(now, calls_);
   for (auto& reader : readers_) reader->pump(now, calls_);
   std::vector<OutgoingCall> calls = std::exchange(calls_.calls(), std::move(spare_calls_));
   std::vector<io::CallId> cancels;
@@ -91,6 +101,8 @@ void Driver::flush() {
     // What ended while it was pumped is told in a turn of its own: a program may submit again at once, for ever.
     next = std::min(next, submitter_->has_outcomes() ? now.monotonic : submitter_->deadline());
   }
+  if (bulk_submitter_)
+    next = std::min(next, bulk_submitter_->has_outcomes() ? now.monotonic : bulk_submitter_->deadline());
   for (const auto& reader : readers_) next = std::min(next, reader->deadline());
   ports_.clock.wake_at(next);
 }

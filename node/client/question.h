@@ -49,8 +49,6 @@ class Question {
 
   // Set at the end. An error is the last one that a node gave, or says that none answered.
   const std::optional<Answer>& answer() const { return answer_; }
-  // An earlier call may have had its effect, whatever the answer to the last one.
-  bool repeated() const { return failures_ > 0; }
   NodeId target() const { return options_.nodes[target_]; }
   // Which of the nodes that is: QuestionOptions::first of the next question.
   std::size_t place() const { return target_; }
