@@ -346,7 +346,8 @@ void Client::settle_members(const io::Now& now) {
     const bool one =
         REEL_BUGGIFY(options_.rare, "client.applies_one", static_cast<std::uint64_t>(now.monotonic.ns));
     member.membership.lapse(now, calls_);
-    member.membership.settle(one ? 1 : options_.apply_max, *turn_end_);
+    TurnEnd own_end(ports_.clock, ports_.clock.now().monotonic + kTurnMax);
+    member.membership.settle(one ? 1 : options_.apply_max, own_end);
     const bool gone = member.leaving && (member.membership.has_left() || member.gone_by <= now.monotonic);
     if (!gone) continue;
     for (const auto& [call, owner] : owners_) {

@@ -816,22 +816,27 @@ TEST(Client, HearsAnswersHoweverLongApplicationTakes) {
   EXPECT_EQ(bench.events.size(), 200u);
 }
 
-// Behind a view that takes all of each turn, a member could spend its one look at a share that has nothing to do.
-TEST(ClientMember, AppliesSomethingInEachTurn) {
+// Behind a view that takes all of each turn, a member could be left one transaction a turn, however quick it is.
+TEST(ClientMember, IsNotHeldUpByASlowView) {
   Bench bench;
-  bench.slowness = io::milliseconds(10);
   bench.join();
   bench.assign({{kFirst, kEpoch, TxnId(0)}, {kSecond, kEpoch, TxnId(0)}});
-  bench.mount(GroupId(3));
+  MountOptions slow;
+  slow.apply = [&](GroupId, const log::Transaction&) {
+    bench.clock.time = bench.clock.time + io::milliseconds(10);
+    return std::expected<void, std::string>();
+  };
+  ASSERT_TRUE(bench.client.mount(GroupId(3), slow));
+  bench.client.pump();
   FeedResult many;
   many.high_water = TxnId(100);
   for (std::uint64_t id = 0; id < 100; ++id) {
-    many.entries.push_back(entry_of(TxnId(id), {9, 9}, Sequence(id + 1), "slow"));
+    many.entries.push_back(entry_of(TxnId(id), {9, 9}, Sequence(id + 1), "many"));
   }
-  for (const GroupId group : {GroupId(3), kSecond}) bench.reply(bench.take<FeedCall>(group), many);
   bench.events.clear();
-  for (int turn = 0; turn < 4; ++turn) bench.client.on_wake();
-  EXPECT_EQ(bench.events.size(), 8u);
+  for (const GroupId group : {GroupId(3), kSecond}) bench.reply(bench.take<FeedCall>(group), many);
+  EXPECT_EQ(bench.events.size(), 100u);
+  EXPECT_EQ(bench.client.view(GroupId(3)).value().next, TxnId(2));
 }
 
 // close() must not wait for a cluster that does not answer a member's leaving, beyond its time.

@@ -42,11 +42,12 @@ Membership::Membership(const JoinOptions& options, std::vector<NodeId> nodes, Me
 void Membership::settle(std::uint32_t apply_max, TurnEnd& turn_end) {
   tell_changes();
   take_in();
-  // From where the last turn ended, once around; one transaction at least, whatever else this client applies.
+  // From where the last turn ended, once around.
   auto at = shares_.upper_bound(std::exchange(last_served_, GroupId()));
   for (std::size_t left = shares_.size(); left > 0; --left, ++at) {
     if (at == shares_.end()) at = shares_.begin();
-    if (apply_some(at->second, apply_max, turn_end) && turn_end.is_over()) {
+    apply_some(at->second, apply_max, turn_end);
+    if (turn_end.is_over()) {
       last_served_ = at->first;
       break;
     }
@@ -87,23 +88,19 @@ void Membership::take_in() {
                 });
 }
 
-// False: none was passed.
-bool Membership::apply_some(Share& share, std::uint32_t apply_max, TurnEnd& turn_end) {
-  if (share.applier.idle()) return false;
-  bool any = false;
+void Membership::apply_some(Share& share, std::uint32_t apply_max, TurnEnd& turn_end) {
+  if (share.applier.idle()) return;
   io::Now now = turn_end.look();
   for (std::uint32_t i = 0; i < apply_max && !leaving_ && reader_.has_lease(now); ++i) {
     const auto passed = share.applier.apply_one(now);
     if (!passed) break;
     this->passed(share, *passed);
-    any = true;
     now = turn_end.look();
     if (turn_end.is_over()) break;
   }
   if (share.applier.take_news() && options_.on_stopped) {
     options_.on_stopped(share.applier.group(), view_of(share.applier));
   }
-  return any;
 }
 
 void Membership::passed(Share& share, const Applier::Passed& passed) {

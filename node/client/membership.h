@@ -105,7 +105,7 @@ class Membership {
 
   void tell_changes();
   void take_in();
-  bool apply_some(Share& share, std::uint32_t apply_max, TurnEnd& turn_end);
+  void apply_some(Share& share, std::uint32_t apply_max, TurnEnd& turn_end);
   void passed(Share& share, const Applier::Passed& passed);
   static ViewState view_of(const Applier& applier);
 
