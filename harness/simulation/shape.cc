@@ -104,6 +104,7 @@ enum class Place : std::uint32_t {
   guests_close,
   latecomers,
   bulk_clients,
+  latecomers_do_everything,
 };
 
 // Of the runs: really sent through the production RPC adapters.
@@ -418,6 +419,7 @@ void draw_groups(Draw& draw, const SimulationOptions& options, Shape& shape) {
   draw_attempts_max(draw, shape);
   if (alone && draw.permille(Place::latecomers, 400))
     shape.latecomers = static_cast<std::uint32_t>(draw.range(Place::latecomers, 1, 2, 1));
+  shape.latecomers_do_everything = shape.latecomers > 0 && draw.dimension(Place::latecomers_do_everything);
   if (draw.permille(Place::group_admin, 300))
     shape.group_admin_operations =
         static_cast<std::uint32_t>(draw.range(Place::group_admin, 10, 40, 1)) * options.scale;

@@ -138,6 +138,7 @@ struct Shape {
   std::uint32_t group_visits = 0;            // of each guest
   bool guests_close = false;                 // their clients, to end the last visit
   std::uint32_t latecomers = 0;              // members of a second one, which begins in the storm
+  bool latecomers_do_everything = false;     // they are in both groups, and have a view
   std::uint32_t group_partitions = 0;        // that an operator creates for it
   std::uint32_t group_transactions = 0;      // to each of those
   std::uint32_t group_admin_operations = 0;  // of somebody who describes and removes it

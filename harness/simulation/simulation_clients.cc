@@ -291,6 +291,12 @@ void Simulation::add_group_clients() {
     if (i >= shape_.group_members) {
       plan.readers = 1;
       plan.absence_mean = shape_.storm / 4;
+      if (shape_.latecomers_do_everything) {
+        reader_memories_.push_back(
+            std::make_unique<ReaderMemory>(ReaderMemory{GroupId(1), takes_part(plan.self)}));
+        plan.view = reader_memories_.back().get();
+        if (takes_part(plan.self)) working_readers_.insert(0);
+      }
     } else if (i >= shape_.group_members - shape_.group_guests) {
       plan.visits = shape_.group_visits;
       plan.closes = shape_.guests_close;
@@ -303,10 +309,12 @@ void Simulation::add_group_clients() {
     // Its feeds have no pace: they come and go with its shares.
     Pace reports = pace_of(plan.client.group_reader);
     reports.call_timeout = std::min(reports.call_timeout, plan.patience / 3);
-    add_client(plan.self, Conduct{.reports = reports, .patience = plan.patience},
-               [this, plan, &memory](io::Ports& ports) {
-                 return make_group_member(ports, plan, memory, oracles(), world().decisions());
-               });
+    // A feed does not show whose it is, of several that read one partition.
+    std::optional<Conduct> conduct;
+    if (plan.view == nullptr) conduct = Conduct{.reports = reports, .patience = plan.patience};
+    add_client(plan.self, conduct, [this, plan, &memory](io::Ports& ports) {
+      return make_group_member(ports, plan, memory, oracles(), world().decisions());
+    });
   }
   OperatorPlan plan;
   plan.call_codec = &wire::kClientCallCodec;

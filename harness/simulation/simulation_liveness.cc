@@ -159,9 +159,11 @@ std::optional<Simulation::Laggard> Simulation::first_laggard() const {
   if (behind) return behind;
   // Where nothing more is written, a share that nobody reads is not behind.
   for (const auto& memory : member_memories_) {
-    for (const client::ShareState& share : memory->unsettled) {
-      if (!is_lost_in_core(share.partition, share.next))
-        return Laggard{"a member does not read all of its shares", {}, share.partition};
+    for (const MemberMemory::Part& part : memory->parts) {
+      for (const client::ShareState& share : part.unsettled) {
+        if (!is_lost_in_core(share.partition, share.next))
+          return Laggard{"a member does not read all of its shares", {}, share.partition};
+      }
     }
   }
   return std::nullopt;

@@ -1,13 +1,13 @@
 #include "harness/simulation/workloads/group_client.h"
 
 #include <algorithm>
+#include <deque>
 #include <optional>
 #include <utility>
 
 #include "harness/simulation/workloads/client_choices.h"
 #include "harness/simulation/workloads/insistent_caller.h"
 #include "harness/simulation/workloads/patience.h"
-#include "harness/simulation/workloads/programs.h"
 #include "harness/simulation/workloads/shared_clock.h"
 #include "node/client/client.h"
 #include "node/log/record.h"
@@ -20,48 +20,51 @@ constexpr io::Duration kWorkMean = io::milliseconds(20);
 
 // ---- a member -----------------------------------------------------------------------------------------------------
 
-class MemberProgram final : public io::Host {
+// What the members of one client, and its view, have in common.
+struct Household {
+  io::Clock& clock;
+  client::Client& client;
+  Oracles& oracles;
+  ClientChoices& choices;
+};
+
+class Member {
  public:
-  MemberProgram(io::Ports& ports, const MemberPlan& plan, MemberMemory& memory, Oracles& oracles,
-                sim::Decisions& decisions)
-      : clock_(ports.clock),
-        ports_{clock_, ports.network, ports.disk, ports.service, ports.remote},
+  // `reader`: as the feed's oracle knows it.
+  Member(const Household& household, const MemberPlan& plan, MemberMemory::Part& memory, NodeId reader)
+      : clock_(household.clock),
+        client_(household.client),
+        oracles_(household.oracles),
+        choices_(household.choices),
         plan_(plan),
         memory_(memory),
-        oracles_(oracles),
-        choices_(decisions, kMemberDraw, plan.self, memory.draws) {
-    ++memory_.lives;
-    client::ClientOptions options = plan_.client;
-    options.nodes = plan_.nodes;
-    options.entropy.high = choices_.bits();
-    options.entropy.low = choices_.bits();
-    options.apply_max = static_cast<std::uint32_t>(1 + choices_.below(plan.habits->is_slow() ? 256 : 8));
-    client_.emplace(ports_, *plan.call_codec, std::move(options));
-  }
+        reader_(reader) {}
 
-  void on_start() override {
+  void start() {
     if (plan_.visits == 0 && plan_.absence_mean.ns > 0) {
       comes_at_ = now() + choices_.pause(plan_.absence_mean);
     } else {
       join_or_stay_away();
     }
-    client_->on_start();
-    clock_.wake_program_at(now() + kWorkMean);
+    alarm_ = now() + kWorkMean;
   }
-  void on_wake() override {
-    if (clock_.program_alarm() <= now()) act();
-    client_->on_wake();
-    look();
+  io::Instant alarm() const { return alarm_; }
+  void wake() {
+    if (alarm_ <= now()) act();
   }
-  void on_reply(io::CallId call, io::Parcel body) override {
-    if (body.is<ClientReply>() && std::holds_alternative<ReaderGroupResult>(body.get<ClientReply>()))
-      answered_at_ = now();
-    client_->on_reply(call, std::move(body));
-    look();
-  }
-  void on_call_failed(io::CallId call) override {
-    client_->on_call_failed(call);
-    look();
+  void report_is_answered() { answered_at_ = now(); }
+  // After each turn of the client.
+  void look() {
+    memory_.unsettled.clear();
+    const client::Membership* membership = client_.membership(name());
+    if (membership == nullptr) return;
+    repeats_.tell(membership->repeats(), oracles_);
+    for (const client::ShareState& share : membership->shares()) {
+      oracles_.group_kept(plan_.readers, member_, share.partition, share.epoch, share.kept);
+      if (!share.caught_up) memory_.unsettled.push_back(share);
+    }
+    // It is busy with a share that the application does not have, or no longer.
+    if (memory_.unsettled.empty() && !membership->caught_up()) memory_.unsettled = membership->shares();
   }
 
  private:
@@ -74,7 +77,7 @@ class MemberProgram final : public io::Host {
     TxnId seen{};                // the feed's oracle knows what is below
   };
 
-  io::Instant now() const { return ports_.clock.now().monotonic; }
+  io::Instant now() const { return clock_.now().monotonic; }
 
   const char* name() const { return kReaderGroups[plan_.readers]; }
 
@@ -130,8 +133,8 @@ class MemberProgram final : public io::Host {
     options.patience = plan_.patience;
     options.report_delay = plan_.report_delay;
     options.bytes_total = 4096;
-    if (!client_->join(options)) oracles_.complain("group-refused", "a member that has left may not join");
-    member_ = client_->membership(name())->self();
+    if (!client_.join(options)) oracles_.complain("group-refused", "a member that has left may not join");
+    member_ = client_.membership(name())->self();
   }
 
   void on_share(const client::ShareChange& change) {
@@ -141,12 +144,12 @@ class MemberProgram final : public io::Host {
       return;
     }
     if (is_refused_) oracles_.complain("group-order", "a member that has failed gains a share");
-    const MemberId self = client_->membership(name())->self();
+    const MemberId self = client_.membership(name())->self();
     if (std::exchange(member_, self) != self) oracles_.mark("group_reader.retired");
     shares_[change.group] = {change.epoch, change.next, change.next};
     oracles_.mark(change.epoch.value > 1 ? "group_reader.share_taken_over" : "group_reader.share_gained");
     oracles_.group_gained(plan_.readers, member_, change.group, change.epoch, change.next);
-    oracles_.feed_opened(change.group, plan_.self, change.next);
+    oracles_.feed_opened(change.group, reader_, change.next);
   }
 
   std::expected<void, std::string> apply(GroupId group, const log::Transaction& transaction) {
@@ -158,7 +161,7 @@ class MemberProgram final : public io::Host {
     if (share.failures == plan_.attempts_max)
       oracles_.complain("view-poison", "a transaction is tried more often than it may be");
     if (transaction.id >= std::exchange(share.seen, transaction.id + 1))
-      oracles_.fed(group, plan_.self, transaction);
+      oracles_.fed(group, reader_, transaction);
     // Without a hook only failures in a row stop a share.
     if (fails_ && choices_.one_in(plan_.attempts_max && share.failures > 0 ? 2 : 16)) {
       ++share.failures;
@@ -199,12 +202,15 @@ class MemberProgram final : public io::Host {
   }
   void report_done(GroupId group, Share& share, TxnId next) {
     be_done(group, share, next);
-    client_->done(name(), group, share.epoch, next);
+    client_.done(name(), group, share.epoch, next);
   }
 
   // Works on what it was handed, one piece at a time.
   void act() {
-    if (comes_at_ > now()) return clock_.wake_program_at(*comes_at_);
+    if (comes_at_ > now()) {
+      alarm_ = *comes_at_;
+      return;
+    }
     if (comes_at_) visit();
     check_leaving();
     const bool busy = busy_until_ > now();
@@ -227,12 +233,12 @@ class MemberProgram final : public io::Host {
         pause = plan_.patience * 2;  // slower than anybody waits
       }
     }
-    clock_.wake_program_at(now() + pause);
+    alarm_ = now() + pause;
   }
   // A transaction that it stopped at. What it skips has been handed over, as far as the group is concerned.
   void let_go_on(GroupId group) {
     const bool skips = plan_.attempts_max && choices_.one_in(2);
-    if (!client_->resume(name(), group, skips ? client::Verdict::skip : client::Verdict::retry)) return;
+    if (!client_.resume(name(), group, skips ? client::Verdict::skip : client::Verdict::retry)) return;
     oracles_.mark(skips ? "group_reader.skipped_by_hand" : "group_reader.share_resumed");
     Share& share = shares_.at(group);
     share.failures = 0;
@@ -245,8 +251,8 @@ class MemberProgram final : public io::Host {
     const io::Duration timeout = plan_.patience * 2;
     left_by_ = now() + timeout;
     if (plan_.closes && memory_.visits == plan_.visits)
-      return client_->close(timeout, [this] { has_left("group_reader.closed"); });
-    (void)client_->leave(name(), timeout, [this](bool known) {
+      return client_.close(timeout, [this] { has_left("group_reader.closed"); });
+    (void)client_.leave(name(), timeout, [this](bool known) {
       has_left(known ? "group_reader.left" : "group_reader.left_without_a_word");
     });
   }
@@ -256,32 +262,21 @@ class MemberProgram final : public io::Host {
   }
   void has_left(const char* mark) {
     check_leaving();
-    if (client_->membership(name()) != nullptr)
+    if (client_.membership(name()) != nullptr)
       oracles_.complain("group-order", "a member is told that it has left, and is still one");
     oracles_.mark(mark);
     leaving_ = false;
     join_or_stay_away();
   }
 
-  void look() {
-    memory_.unsettled.clear();
-    const client::Membership* membership = client_->membership(name());
-    if (membership == nullptr) return;
-    repeats_.tell(membership->repeats(), oracles_);
-    for (const client::ShareState& share : membership->shares()) {
-      oracles_.group_kept(plan_.readers, member_, share.partition, share.epoch, share.kept);
-      if (!share.caught_up) memory_.unsettled.push_back(share);
-    }
-    // It is busy with a share that the application does not have, or no longer.
-    if (memory_.unsettled.empty() && !membership->caught_up()) memory_.unsettled = membership->shares();
-  }
-
-  SharedClock clock_;
-  io::Ports ports_;
-  MemberPlan plan_;
-  MemberMemory& memory_;
+  io::Clock& clock_;
+  client::Client& client_;
   Oracles& oracles_;
-  ClientChoices choices_;
+  ClientChoices& choices_;
+  MemberPlan plan_;
+  MemberMemory::Part& memory_;
+  NodeId reader_;
+  io::Instant alarm_ = io::kNever;
   MemberId member_;
   std::map<GroupId, Share> shares_;
   bool by_hand_ = false;
@@ -295,7 +290,104 @@ class MemberProgram final : public io::Host {
   std::optional<io::Instant> comes_at_;  // of a guest that is away, or a latecomer
   io::Instant goes_at_ = io::kNever;
   RepeatMarks repeats_;
-  std::optional<client::Client> client_;  // last: its callbacks use all of the above
+};
+
+// ---- its client ---------------------------------------------------------------------------------------------------
+
+class MemberProgram final : public io::Host {
+ public:
+  MemberProgram(io::Ports& ports, const MemberPlan& plan, MemberMemory& memory, Oracles& oracles,
+                sim::Decisions& decisions)
+      : clock_(ports.clock),
+        ports_{clock_, ports.network, ports.disk, ports.service, ports.remote},
+        plan_(plan),
+        oracles_(oracles),
+        choices_(decisions, kMemberDraw, plan.self, memory.draws),
+        client_(ports_, *plan.call_codec, draw_options()) {
+    const Household household{clock_, client_, oracles, choices_};
+    members_.emplace_back(household, plan, memory.parts.at(plan.readers), plan.self);
+    if (plan.view == nullptr) return;
+    MemberPlan first = plan;
+    first.readers = 0;
+    first.absence_mean = {};
+    members_.emplace_back(household, first, memory.parts.front(), plan.self + kOtherReader);
+  }
+
+  void on_start() override {
+    for (Member& member : members_) member.start();
+    if (plan_.view != nullptr) mount();
+    client_.on_start();
+    set_alarm();
+  }
+  void on_wake() override {
+    if (clock_.program_alarm() <= clock_.now().monotonic) {
+      for (Member& member : members_) member.wake();
+      set_alarm();
+    }
+    client_.on_wake();
+    look();
+  }
+  void on_reply(io::CallId call, io::Parcel body) override {
+    if (body.is<ClientReply>() && std::holds_alternative<ReaderGroupResult>(body.get<ClientReply>())) {
+      for (Member& member : members_) member.report_is_answered();
+    }
+    client_.on_reply(call, std::move(body));
+    look();
+  }
+  void on_call_failed(io::CallId call) override {
+    client_.on_call_failed(call);
+    look();
+  }
+
+ private:
+  // Above every client's number.
+  static constexpr std::uint64_t kOtherReader = 1000;
+
+  client::ClientOptions draw_options() {
+    client::ClientOptions options = plan_.client;
+    options.nodes = plan_.nodes;
+    options.entropy.high = choices_.bits();
+    options.entropy.low = choices_.bits();
+    options.apply_max = static_cast<std::uint32_t>(1 + choices_.below(plan_.habits->is_slow() ? 256 : 8));
+    return options;
+  }
+
+  void set_alarm() {
+    clock_.wake_program_at(std::ranges::min_element(members_, {}, &Member::alarm)->alarm());
+  }
+  void look() {
+    for (Member& member : members_) member.look();
+  }
+
+  // Where history is dropped, it goes on with what is kept.
+  void mount() {
+    const NodeId reader = plan_.self + 2 * kOtherReader;
+    client::MountOptions options;
+    options.from = plan_.view->position;
+    options.apply = [this, reader](GroupId group, const log::Transaction& transaction) {
+      plan_.habits->work(clock_.now().monotonic);
+      oracles_.fed(group, reader, transaction);
+      plan_.view->position = transaction.id + 1;
+      return std::expected<void, std::string>();
+    };
+    options.on_stopped = [this, reader](GroupId group, const client::ViewState& view) {
+      if (!view.history_begins) return oracles_.complain("feed", view.why);
+      oracles_.truncated(group, reader, view.next, 0, *view.history_begins);
+      plan_.view->position = *view.history_begins;
+      client_.unmount(group, [this] { mount(); });
+    };
+    oracles_.feed_opened(plan_.view->group, reader, options.from);
+    oracles_.mark("group_reader.beside_a_view");
+    REEL_CHECK(client_.mount(plan_.view->group, std::move(options)));
+  }
+
+  SharedClock clock_;
+  io::Ports ports_;
+  MemberPlan plan_;
+  Oracles& oracles_;
+  ClientChoices choices_;
+  std::deque<Member> members_;
+  client::Client client_;  // last: its callbacks use all of the above
 };
 
 // ---- the operator -------------------------------------------------------------------------------------------------

@@ -12,8 +12,10 @@
 // never becomes smaller, and the next rebalancing heals whatever the last one has left undone.
 //
 // *Latecomers* are the members of a second reader group. It begins where history does by then, and holds that back like the first.
+// Some have one client for everything: it is a member of both groups, and keeps a view of a partition that they read.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -23,6 +25,7 @@
 
 #include "harness/simulation/oracles.h"
 #include "harness/simulation/workloads/callback_habits.h"
+#include "harness/simulation/workloads/programs.h"
 #include "node/client/client.h"
 #include "node/client_message.h"
 #include "sim/decisions.h"
@@ -30,11 +33,13 @@
 namespace reel::harness {
 
 struct MemberMemory {
-  std::uint64_t lives = 0;
+  struct Part {
+    std::uint32_t moves = 0;
+    std::uint32_t visits = 0;
+    std::vector<client::ShareState> unsettled;  // the shares at whose end it does not wait
+  };
   std::uint64_t draws = 0;
-  std::uint32_t moves = 0;
-  std::uint32_t visits = 0;
-  std::vector<client::ShareState> unsettled;  // the shares at whose end it does not wait
+  std::array<Part, kReaderGroups.size()> parts;  // by reader group
 };
 
 struct MemberPlan {
@@ -44,10 +49,11 @@ struct MemberPlan {
   std::size_t readers = 0;           // its reader group
   CallbackHabits* habits = nullptr;  // outlives the client
   io::Duration patience = io::seconds(1);
-  std::uint32_t moves_max = 6;  // in all its lives: leaving and joining again, silences
-  std::uint32_t visits = 0;     // of a guest, in all its lives; 0: it is none
-  io::Duration absence_mean{};  // before each visit; of another member, before each life's first joining
-  bool closes = false;          // its client, to end its last visit
+  std::uint32_t moves_max = 6;   // in all its lives: leaving and joining again, silences
+  std::uint32_t visits = 0;      // of a guest, in all its lives; 0: it is none
+  io::Duration absence_mean{};   // before each visit; of another member, before each life's first joining
+  bool closes = false;           // its client, to end its last visit
+  ReaderMemory* view = nullptr;  // of a latecomer that is in the first group, too; outlives the client
   std::optional<std::uint32_t> attempts_max;  // of an application, in place of a dead-letter hook
   client::ClientOptions client{};             // how calls are made; the rest is filled in
   io::Duration report_delay = io::milliseconds(100);
