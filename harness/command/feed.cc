@@ -1,7 +1,6 @@
 #include <csignal>
 #include <memory>
 #include <optional>
-#include <set>
 
 #include "harness/command/command.h"
 #include "harness/command/connect_flags.h"
@@ -58,17 +57,16 @@ class FeedHost final : public client::Driver {
     set_alarm(started_ + kLookForEnd);
   }
 
-  void on_other_reply(io::CallId call, const ClientReply* reply) override {
-    if (questions_.erase(call) == 0 || end_) return;
-    const auto* answer = reply == nullptr ? nullptr : std::get_if<HighWaterResult>(reply);
-    if (answer != nullptr) end_ = answer->high_water;
+  void on_other_reply(io::CallId, const ClientReply* reply) override {
+    const auto* answer = std::get_if<HighWaterResult>(reply);
+    if (answer != nullptr && !end_) end_ = answer->high_water;
   }
 
   void on_alarm() override {
     const io::Instant now = ports().clock.now().monotonic;
     set_alarm(now + kLookForEnd);
     if (!end_ && now - started_ >= kLeaderPatience) end_ = TxnId(0);
-    if (!end_ && questions_.empty()) ask_for_end();  // nobody leads now
+    if (!end_) ask_for_end();  // nobody has led; and one that is silent may never say so
     if (flags_.patience_s == 0 || now - last_news_ < io::seconds(flags_.patience_s)) return;
     const client::Reader& reader = *readers().front();
     error_ = "no transaction came for " + std::to_string(flags_.patience_s) + " s";
@@ -108,9 +106,7 @@ class FeedHost final : public client::Driver {
 
  private:
   void ask_for_end() {
-    for (const NodeId node : everyone_) {
-      questions_.insert(call(node, HighWaterCall{GroupId(flags_.partition + 1), true}));
-    }
+    for (const NodeId node : everyone_) call(node, HighWaterCall{GroupId(flags_.partition + 1), true});
   }
   void finish() {
     done_ = true;
@@ -129,8 +125,7 @@ class FeedHost final : public client::Driver {
   std::string error_;
   bool done_ = false;
   std::vector<NodeId> everyone_;
-  std::set<io::CallId> questions_;  // for the end of the log
-  std::optional<TxnId> end_;        // read at least up to here; 0 if nobody could tell
+  std::optional<TxnId> end_;  // read at least up to here; 0 if nobody could tell
   io::Instant started_;
   TxnId position_;  // how far it has come; with a filter, also past what it does not print
   io::Instant last_news_;
