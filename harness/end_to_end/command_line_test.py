@@ -567,6 +567,7 @@ class Clients(Contract):
         flags = ["--connect", cluster.addresses[1], "--token-file", path]
         self.assertEqual(self.succeeds("feed", *flags), b"a\n")
         self.refused(FINDING, ["Unauthorized"], "append", *flags, input=b"b\n")
+        self.refused(FINDING, ["Unauthorized", "nothing was sent"], "submit", "-", *flags, input=b'{"data": "b"}')
         self.assertEqual(cluster.read(), [b"a"])
 
     def test_a_token_that_one_node_does_not_know_yet(self):
@@ -810,19 +811,6 @@ class Submit(Contract):
         cluster.start(1)
         self.assertEqual(self.succeeds(*command), first)
         self.refused(FINDING, ["line 1 failed", "TooLarge"], *command[:-3])
-
-    def test_a_token_that_may_only_read(self):
-        """Its lines could be sent, and then nobody would know what became of them."""
-        cluster = self.cluster(nodes=1)
-        reader = self.directory / "reader"
-        reader.touch(mode=0o600)
-        reader.write_text("7" * 64 + "\n")
-        cluster.kill(1)
-        with cluster.token_file.open("a") as tokens:
-            tokens.write("read " + reader.read_text())
-        cluster.start(1)
-        self.refused(FINDING, ["Unauthorized", "nothing was sent"], "submit", self.file({"data": "x"}),
-                     *cluster.connect()[:2], "--token-file", reader)
 
     def test_a_deadline_ends_it_for_good(self):
         """A line whose time is up must be known to be lost, or to be unknown: never both said and done."""
