@@ -11,7 +11,7 @@
 #include "harness/unused_ports.h"
 #include "io/ports/assert.h"
 #include "io/real/clock.h"
-#include "io/real/rpc_remote.h"
+#include "io/real/discovery.h"
 #include "io/wire/codec.h"
 #include "node/client/client.h"
 #include "node/cluster/commands.h"
@@ -279,25 +279,14 @@ class AsyncClient::Inside {
   kj::Promise<std::optional<Error>> search(io::Instant deadline) {
     return remote_.discover(options.addresses)
         .then([this, deadline](std::vector<real::Found> found) -> kj::Promise<std::optional<Error>> {
-          if (auto error = take(found)) return error;
-          // Others may not have been started with this token yet.
-          if (!nodes_.empty()) return std::optional<Error>();
-          for (const real::Found& one : found) {
-            if (one.unauthorized) {
-              return std::optional(error_of(
-                  Error::Code::unauthorized,
-                  "the node at " + one.address + " does not know this token: use its cluster's own"));
-            }
-            if (!one.incompatible) continue;
-            return std::optional(error_of(Error::Code::refused,
-                                          "cannot talk to the node at " + one.address + ": " + one.error));
+          const auto known = real::learn_cluster(remote_, found);
+          if (known) {
+            cluster_ = known->cluster;
+            for (const real::Member& member : known->nodes) nodes_.push_back(member.node);
+            return std::optional<Error>();
           }
-          if (real::monotonic_now() >= deadline) {
-            return std::optional(
-                error_of(Error::Code::unreachable, "no node answers at " + found.front().address + " (" +
-                                                       found.front().error +
-                                                       "): start the cluster, or correct addresses"));
-          }
+          if (known.error().cause != real::NotDiscovered::Cause::silence || real::monotonic_now() >= deadline)
+            return std::optional(error_for(known.error()));
           return timer_.afterDelay(kSearchPause).then([this, deadline] { return search(deadline); });
         });
   }
@@ -357,26 +346,17 @@ class AsyncClient::Inside {
     return options;
   }
 
-  std::optional<Error> take(const std::vector<real::Found>& found) {
-    const auto knows = [this](NodeId node) {
-      return std::find(nodes_.begin(), nodes_.end(), node) != nodes_.end();
-    };
-    for (const real::Found& one : found) {
-      if (one.node.value == 0) continue;
-      if (cluster_.value != 0 && one.cluster != cluster_) {
-        return error_of(Error::Code::wrong_use, "the addresses belong to different clusters: correct them");
-      }
-      cluster_ = one.cluster;
-      if (!knows(one.node)) nodes_.push_back(one.node);
+  static Error error_for(const real::NotDiscovered& why) {
+    using Cause = real::NotDiscovered::Cause;
+    switch (why.cause) {
+      case Cause::silence:
+        return error_of(Error::Code::unreachable, why.text + ": start the cluster, or correct addresses");
+      case Cause::unauthorized:
+        return error_of(Error::Code::unauthorized, why.text + ": use its cluster's own");
+      case Cause::two_clusters: return error_of(Error::Code::wrong_use, why.text + ": correct addresses");
+      case Cause::incompatible: break;
     }
-    for (const real::Found& one : found) {
-      for (const real::Member& member : one.members) {
-        if (knows(member.node)) continue;
-        remote_.set_address(member.node, member.address);
-        nodes_.push_back(member.node);
-      }
-    }
-    return std::nullopt;
+    return error_of(Error::Code::refused, why.text);
   }
 
   kj::Timer& timer_;

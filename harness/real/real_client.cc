@@ -21,6 +21,18 @@ std::vector<std::string> split(const std::string& list) {
   return addresses;
 }
 
+using Cause = real::NotDiscovered::Cause;
+
+const char* advice_on(Cause cause) {
+  switch (cause) {
+    case Cause::silence: return ": start the cluster, or correct --connect";
+    case Cause::unauthorized: return ": use its cluster's token file";
+    case Cause::two_clusters: return ": correct --connect";
+    case Cause::incompatible: break;  // its text has some
+  }
+  return "";
+}
+
 real::RpcRemoteOptions remote_options(const std::string& token) {
   real::RpcRemoteOptions options;
   options.token = token;
@@ -69,61 +81,30 @@ void RealClient::discover(const std::vector<std::string>& addresses, io::Duratio
   while (true) {
     const std::vector<real::Found> found = world_->remote.discover(addresses).wait(loop_.wait_scope());
     if (loop_.heard_stop_signal()) refuse("interrupted: nothing was sent");
-    take(found);
-    if (!nodes_.empty()) return;  // others may not have been started with this token yet
-    for (const real::Found& one : found) {
-      if (one.unauthorized) {
-        refuse("the node at " + one.address + " does not know this token: use its cluster's token file");
-      }
-      if (one.incompatible) refuse("cannot talk to the node at " + one.address + ": " + one.error);
-    }
-    if (real::monotonic_now() >= deadline) {
-      refuse("no node answers at " + addresses.front() +
-             (addresses.size() > 1 ? " or the other addresses" : "") + " (" + found.front().error +
-             "): start the cluster, or correct --connect");
-    }
+    const auto known = real::learn_cluster(world_->remote, found);
+    if (known) return take(*known, found);
+    const real::NotDiscovered& why = known.error();
+    if (why.cause != Cause::silence || real::monotonic_now() >= deadline)
+      refuse(why.text + advice_on(why.cause));
     loop_.io().provider->getTimer().afterDelay(200 * kj::MILLISECONDS).wait(loop_.wait_scope());
   }
 }
 
-void RealClient::take(const std::vector<real::Found>& found) {
-  members_.clear();
-  const real::Found* first = nullptr;
-  for (const real::Found& one : found) {
-    if (one.node.value == 0) continue;
-    if (first == nullptr) first = &one;
-    if (one.cluster != first->cluster) {
-      refuse(first->address + " and " + one.address + " belong to different clusters: correct --connect");
-    }
-    cluster_ = first->cluster;
-    if (knows(one.node)) continue;
-    nodes_.push_back(one.node);
-    members_.push_back({one.node, one.address, ""});
-  }
-  const auto error_at = [&](const std::string& address) {
-    for (const real::Found& one : found) {
-      if (one.address == address) return one.error;
-    }
-    return std::string();
-  };
-  for (const real::Found& one : found) {
-    for (const real::Member& member : one.members) {
-      if (knows(member.node)) continue;
-      world_->remote.set_address(member.node, member.address);
-      members_.push_back({member.node, member.address, error_at(member.address)});
-    }
+void RealClient::take(const real::Discovered& known, const std::vector<real::Found>& found) {
+  cluster_ = known.cluster;
+  for (const real::Member& member : known.nodes) {
+    if (nodes_.size() < known.answered) nodes_.push_back(member.node);
+    members_.push_back({member.node, member.address, ""});
   }
   for (const real::Found& one : found) {
-    const bool listed = std::any_of(members_.begin(), members_.end(), [&](const ClusterMember& member) {
-      return member.address == one.address;
-    });
-    if (!listed && one.node.value == 0) members_.push_back({NodeId(), one.address, one.error});
+    if (one.node.value != 0) continue;
+    const auto listed = std::ranges::find(members_, one.address, &ClusterMember::address);
+    if (listed == members_.end()) {
+      members_.push_back({NodeId(), one.address, one.error});
+    } else {
+      listed->error = one.error;
+    }
   }
-}
-
-bool RealClient::knows(NodeId node) const {
-  return std::any_of(members_.begin(), members_.end(),
-                     [&](const ClusterMember& member) { return member.node == node; });
 }
 
 std::vector<NodeId> RealClient::everyone() const {

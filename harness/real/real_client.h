@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "io/real/clock.h"
+#include "io/real/discovery.h"
 #include "io/real/event_loop.h"
-#include "io/real/rpc_remote.h"
 #include "node/types.h"
 
 namespace reel::harness {
@@ -55,8 +55,7 @@ class RealClient {
   struct Wire;
   struct World;
   void discover(const std::vector<std::string>& addresses, io::Duration patience);
-  void take(const std::vector<real::Found>& found);
-  bool knows(NodeId node) const;
+  void take(const real::Discovered& known, const std::vector<real::Found>& found);
 
   real::Loop& loop_;
   std::unique_ptr<World> world_;

@@ -9,7 +9,7 @@ target_link_libraries(reel_event_loop PUBLIC reel_ports PkgConfig::KJ_ASYNC Thre
 
 # reel_rpc: the network of a node and of its clients, over the schemas of io/schema. It runs on any KJ event loop; simulated
 # clusters run it, too, so it is built wherever they are.
-add_library(reel_rpc STATIC frame_network.cc rpc_call_messages.cc rpc_connection.cc rpc_frame.cc rpc_network.cc
+add_library(reel_rpc STATIC discovery.cc frame_network.cc rpc_call_messages.cc rpc_connection.cc rpc_frame.cc rpc_network.cc
                             rpc_peer_messages.cc rpc_remote.cc rpc_reply_messages.cc rpc_server.cc rpc_server_clients.cc
                             rpc_server_peers.cc transport.cc)
 target_link_libraries(reel_rpc PUBLIC reel_schema reel_wire reel_event_loop)
