@@ -16,7 +16,7 @@ namespace {
 enum : std::uint32_t { kBulkDraw = 130 };
 constexpr std::uint64_t kFileLinesMax = 16;
 constexpr io::Duration kBulkGrace = client::BulkSubmitter::kGrace;
-constexpr io::Duration kStatusTimeout = io::milliseconds(400);
+constexpr io::Duration kStatusTimeout = io::seconds(1);
 
 const GroupStatus& status_of(const StatusResult& status, GroupId group) {
   const auto found = std::ranges::find(status.groups, group, &GroupStatus::group);
@@ -40,13 +40,17 @@ class BulkProgram final : public client::Driver {
   }
 
   void on_alarm() override {
-    if (std::exchange(waits_for_status_, true)) std::ranges::rotate(plan_.nodes, plan_.nodes.begin() + 1);
-    call(plan_.nodes.front(), StatusCall{});
+    waits_for_status_ = true;
+    for (const NodeId node : plan_.nodes) asked_[call(node, StatusCall{})] = node;
     set_alarm(now() + kStatusTimeout);
   }
 
-  // The command, too, takes the word of any node that serves.
-  void on_other_reply(io::CallId, const ClientReply* reply) override {
+  // The command, too, lists first whoever answers at its start, and takes the word of any node that serves.
+  void on_other_reply(io::CallId call, const ClientReply* reply) override {
+    const auto asked = asked_.extract(call);
+    if (asked.empty() || reply == nullptr) return;
+    const auto node = std::ranges::find(plan_.nodes, asked.mapped());
+    std::rotate(plan_.nodes.begin(), node, node + 1);
     const auto* status = std::get_if<StatusResult>(reply);
     if (status == nullptr || !status->ready || !std::exchange(waits_for_status_, false)) return;
     set_alarm(io::kNever);
@@ -189,6 +193,7 @@ class BulkProgram final : public client::Driver {
   BulkMemory& memory_;
   Oracles& oracles_;
   ClientChoices choices_;
+  std::map<io::CallId, NodeId> asked_;  // for their status
   bool waits_for_status_ = false;
   // Of one run of the file.
   bool is_running_ = false;
