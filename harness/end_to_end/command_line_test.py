@@ -809,6 +809,7 @@ class Submit(Contract):
         cluster.kill(1)
         cluster.settings = "limits = { transaction_kib = 1 }\n"
         cluster.start(1)
+        cluster.wait_for_leader()  # so that the refusal is the first answer
         self.assertEqual(self.succeeds(*command), first)
         self.refused(FINDING, ["line 1 failed", "TooLarge"], *command[:-3])
 
