@@ -278,7 +278,7 @@ class AsyncClient::Inside {
   // Ready when the cluster is found, with why it is not.
   kj::Promise<std::optional<Error>> search(io::Instant deadline) {
     return remote_.discover(options.addresses)
-        .then([this, deadline](std::vector<real::Found> found) -> kj::Promise<std::optional<Error>> {
+        .then([this, deadline](const std::vector<real::Found>& found) -> kj::Promise<std::optional<Error>> {
           const auto known = real::learn_cluster(remote_, found);
           if (known) {
             cluster_ = known->cluster;
