@@ -183,8 +183,8 @@ class Client final : public io::Host {
   void on_call_failed(io::CallId call) override;
 
  private:
-  // Application that takes longer waits for the next turn, so that deadlines are kept and answers are heard. The views have so
-  // long together, and each reader group has: none is held up by the backlog of another.
+  // Application that takes longer waits for the next turn, so that deadlines are kept and answers are heard. All views share
+  // this time; each reader group has its own, so that no other's backlog holds it up.
   static constexpr io::Duration kTurnMax = io::milliseconds(5);
   // Skips that are remembered, so that an answer which comes late is told the truth about its transaction.
   static constexpr std::size_t kSkipsMax = 1024;

@@ -20,8 +20,8 @@ constexpr io::Duration kWorkMean = io::milliseconds(20);
 
 // ---- a member -----------------------------------------------------------------------------------------------------
 
-// What the members of one client, and its view, have in common.
-struct Household {
+// What the members of one client have in common.
+struct SharedClient {
   io::Clock& clock;
   client::Client& client;
   Oracles& oracles;
@@ -31,11 +31,11 @@ struct Household {
 class Member {
  public:
   // `reader`: as the feed's oracle knows it.
-  Member(const Household& household, const MemberPlan& plan, MemberMemory::Part& memory, NodeId reader)
-      : clock_(household.clock),
-        client_(household.client),
-        oracles_(household.oracles),
-        choices_(household.choices),
+  Member(const SharedClient& shared, const MemberPlan& plan, MemberMemory::Part& memory, NodeId reader)
+      : clock_(shared.clock),
+        client_(shared.client),
+        oracles_(shared.oracles),
+        choices_(shared.choices),
         plan_(plan),
         memory_(memory),
         reader_(reader) {}
@@ -52,6 +52,7 @@ class Member {
   void wake() {
     if (alarm_ <= now()) act();
   }
+  // Of any member of its client: an answer does not show whose it is.
   void report_is_answered() { answered_at_ = now(); }
   // After each turn of the client.
   void look() {
@@ -304,13 +305,13 @@ class MemberProgram final : public io::Host {
         oracles_(oracles),
         choices_(decisions, kMemberDraw, plan.self, memory.draws),
         client_(ports_, *plan.call_codec, draw_options()) {
-    const Household household{clock_, client_, oracles, choices_};
-    members_.emplace_back(household, plan, memory.parts.at(plan.readers), plan.self);
+    const SharedClient shared{clock_, client_, oracles, choices_};
+    members_.emplace_back(shared, plan, memory.parts.at(plan.readers), plan.self);
     if (plan.view == nullptr) return;
     MemberPlan first = plan;
     first.readers = 0;
     first.absence_mean = {};
-    members_.emplace_back(household, first, memory.parts.front(), plan.self + kOtherReader);
+    members_.emplace_back(shared, first, memory.parts.front(), plan.self + kOtherReader);
   }
 
   void on_start() override {
