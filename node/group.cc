@@ -278,7 +278,7 @@ bool Group::fire_timers(Context& context) {
 
 void Group::time_out(raft::Timer timer, Context& context) {
   const io::Instant now = context.now.monotonic;
-  const bool backs_off = campaign_backoff_.waits(now) && !core_.faults().empty();
+  const bool backs_off = campaign_backoff_.waits(now) && lacks_what_others_may_need();
   if (timer == raft::Timer::election && (backs_off || is_loyal(now))) {
     note(NoteMark{backs_off ? "group.campaign_backs_off" : "group.waits_for_a_large_append"}, context);
     raft::SetTimer again{timer};
@@ -339,7 +339,9 @@ void Group::mind_damage(Context& context) {
     make_room("group.leaves_for_a_snapshot", context);
 }
 
-// Once in an election timeout (partial_partition.h). Nobody can take over who waits for an entry that is damaged here.
+bool Group::lacks_what_others_may_need() const { return !core_.faults().empty() || lacks_snapshot(); }
+
+// Once in an election timeout (partial_partition.h). Nobody can take over who waits for an entry, or a state, that is lost here.
 // A state that stands at one needs no silent voter: the order by which all others have dropped it may lie behind it.
 void Group::mind_stall(Context& context) {
   if (core_.role() != Role::leader || core_.resolving()) return;
@@ -350,7 +352,7 @@ void Group::mind_stall(Context& context) {
   stall_patience_.look(stands || waits || refuses_for_space(context), stands || misses_a_voter(now));
   if (!stall_patience_.is_over()) return;
   if (hand_over_by_lot(core_.last_index(), context)) return stall_patience_.made_room();
-  if (!waits || core_.faults().empty()) return;
+  if (!waits || !lacks_what_others_may_need()) return;
   note(NoteMark{"group.steps_down_for_a_stall"}, context);
   stall_patience_.made_room();
   run(raft::Resign{}, context);

@@ -404,6 +404,7 @@ class Group {
   void mind_silent_disk(Context& context);
   void mind_space(Context& context);
   void mind_damage(Context& context);
+  bool lacks_what_others_may_need() const;
   void mind_stall(Context& context);
   void make_room(const char* mark, Context& context);
   bool collect_durability(Context& context);

@@ -11,7 +11,7 @@
 
 namespace reel::node {
 
-// A leader with a damaged entry gives up its term if nobody brings it. The silent voter may have that entry, and would win; but if
+// A leader with a damaged entry, or without a state, gives up its term if nobody brings it. The silent voter may have it, and would win; but if
 // its timers are slower, it is always a term too late. So the next campaign waits: T, and twice as long each time.
 class CampaignBackoff {
  public:
