@@ -15,8 +15,8 @@ namespace reel::real {
 struct Discovered {
   io::ClusterId cluster;
   std::vector<Member> nodes;  // each once
-  std::size_t answered =
-      0;  // so many of the first of them have, in the order of their addresses; at least one
+  // Those that have answered stand first, in the order of their addresses. At least one has.
+  std::size_t answered = 0;
 };
 
 struct NotDiscovered {
