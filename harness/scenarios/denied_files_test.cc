@@ -81,10 +81,11 @@ TEST(Scenarios, HistoryThatCanBeOpenedAgainServes) {
   }
 }
 
-// Could a mender that asks in vain for one file after the other keep all of them from being tried again? The README promises a minute:
-// a hundred times of an election.
+// The README promises a minute: a hundred times of an election.
+constexpr io::Duration kFilesServeAgainWithin = io::milliseconds(300) * 100;
+
+// Could many files that the start could not open take longer than that?
 TEST(Scenarios, ManyFilesServeSoonAfterTheyCanBeOpenedAgain) {
-  constexpr io::Duration kPromised = io::milliseconds(300) * 100;
   for (const bool states_too : {false, true}) {
     for_seeds([&](std::uint64_t seed) {
       Cluster cluster({.seed = seed, .segment_bytes = 4096});
@@ -103,10 +104,31 @@ TEST(Scenarios, ManyFilesServeSoonAfterTheyCanBeOpenedAgain) {
         wait_for(client, [&] { return cluster.damaged(1) + cluster.damaged(2) + cluster.damaged(3) == 0; });
         commit(client, "last");
         expect_to_read(client, 0, noise(0, 2000));
-        EXPECT_LT(cluster.now() - since, kPromised);
+        EXPECT_LT(cluster.now() - since, kFilesServeAgainWithin);
       });
     });
   }
+}
+
+// Of files that it could, the mender knows the ends, and asks in vain for one after the other. Could that keep all from being tried again?
+TEST(Scenarios, ManyFilesThatWereOpenOnceServeSoonAgain) {
+  for_seeds([](std::uint64_t seed) {
+    Cluster cluster({.seed = seed, .segment_bytes = 4096});
+    expect_run(cluster, [&](Client& client) {
+      for (std::uint64_t i = 0; i < 150; ++i) commit(client, noise(i, 2000));
+      cluster.power_loss();
+      client.sleep(kSoon);
+      deny_everywhere(cluster, &Cluster::deny_segments, true);
+      for (std::uint64_t i = 0; i < 100; ++i) (void)client.read(i, 0, io::milliseconds(200));
+      client.sleep(io::milliseconds(2300) * static_cast<std::int64_t>(seed));
+      ASSERT_GT(cluster.damaged(1), 10u);
+      deny_everywhere(cluster, &Cluster::deny_segments, false);
+      const io::Duration since = cluster.now();
+      wait_for(client, [&] { return cluster.damaged(1) + cluster.damaged(2) + cluster.damaged(3) == 0; });
+      expect_to_read(client, 0, noise(0, 2000));
+      EXPECT_LT(cluster.now() - since, kFilesServeAgainWithin);
+    });
+  });
 }
 
 // A node removed its own states when the first block of another one's came. That was never whole, and its sender never came back.
