@@ -19,8 +19,9 @@ struct Fed {
               AppendCall{GroupId(1), {1, 1}, {}, Sequence(++appended), 1, false, Bytes::copy_of(block)});
     ASSERT_TRUE(alone.until([&] { return alone.answered<AppendResult>(calls); })) << alone.halted;
   }
-  void feed() {
+  void feed(const FeedFilter& filter = {}) {
     FeedCall feed;
+    feed.filter = filter;
     feed.group = GroupId(1);
     feed.bytes_max = kFeedCallBytesMax;
     feed.wait = io::seconds(60);
@@ -51,20 +52,22 @@ TEST(Feeds, GetNoMoreEntriesThanAnAnswerMayHold) {
   options.group.compactor.segment_bytes = 4096;
   options.group.compactor.growth_per_snapshot = 1;
   Fed fed(options);
-  const auto entries = [&] {
-    fed.feed();
+  const auto answer = [&](const FeedFilter& filter) {
+    fed.feed(filter);
     REEL_CHECK(fed.alone.until([&] { return fed.alone.answered<FeedResult>(fed.calls); }));
-    return fed.alone.answer<FeedResult>(fed.calls)->entries.size();
+    return *fed.alone.answer<FeedResult>(fed.calls);
   };
   for (int i = 0; i < 5; ++i) fed.append();
-  EXPECT_EQ(entries(), 3u) << "of the log";
+  EXPECT_EQ(answer({}).entries.size(), 3u) << "of the log";
   const auto is_history = [&] { return fed.alone.node().group(GroupId(1))->state().first_id() > TxnId(5); };
   for (int i = 0; i < 2000 && !is_history(); ++i) {
     fed.append();
     for (int j = 0; j < 20; ++j) fed.alone.go_on();
   }
   ASSERT_TRUE(is_history());
-  EXPECT_EQ(entries(), 3u) << "of history";
+  EXPECT_EQ(answer({}).entries.size(), 3u) << "of history";
+  // That is no bound on what a filter looks through.
+  EXPECT_GE(answer({.header_mask = 1, .header_value = 1, .lock = {}}).next, TxnId(5));
 }
 
 }  // namespace

@@ -296,6 +296,15 @@ class Group {
     io::Instant asked_at;
     io::Instant deadline;
   };
+  // What a reader gets at once, or has looked through for it; one entry in any case.
+  struct Portion {
+    std::uint64_t bytes_max = 0;
+    std::size_t entries_max = SIZE_MAX;
+    // For one more entry behind so many, with which it would have `bytes`.
+    bool has_room(std::size_t entries, std::uint64_t bytes) const {
+      return entries == 0 || (entries < entries_max && bytes <= bytes_max);
+    }
+  };
   // Of sealed files: payloads of transaction entries, and the entry up to which there are no others.
   struct History {
     std::vector<Bytes> payloads;
@@ -562,7 +571,7 @@ class Group {
   bool add_snapshot(ArchiveReply& reply, Context& context);
   bool add_history(ArchiveReply& reply, Context& context);
   // `first`: the entry to begin with; 0: the one that holds `from`.
-  std::expected<History, segments::Lack> read_history(TxnId from, std::uint64_t bytes_max, Context& context,
+  std::expected<History, segments::Lack> read_history(TxnId from, Portion portion, Context& context,
                                                       Index first = {});
   std::expected<Entry, segments::Lack> entry_in_history(Index index, Context& context);
   std::expected<TxnId, segments::Lack> first_in_history(std::uint64_t time, Context& context);
@@ -572,7 +581,6 @@ class Group {
   bool answer_feeds(Context& context);
   void keep_waiting(const WaitingFeed& waiting, const Context& context);
   bool answer_feed(WaitingFeed& waiting, Context& context);
-  bool feed_has_room(std::size_t entries, std::uint64_t bytes, std::uint64_t bytes_max) const;
   bool answer_entries(const WaitingFeed& waiting, Context& context);
   bool answer_matches(WaitingFeed& waiting, Context& context);
   bool answer_selected(const WaitingFeed& waiting, log::Selection& selection,

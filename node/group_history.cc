@@ -130,13 +130,13 @@ bool Group::add_history(ArchiveReply& reply, Context& context) {
 // Payloads with transactions, from the one that holds `from` on, up to where the log begins; that one in any case, since the log
 // may reach further back than the state knows places in it. Behind it everything comes, requests that were burned too, though
 // they have no id. An error says that none is at hand.
-std::expected<Group::History, segments::Lack> Group::read_history(TxnId from, std::uint64_t bytes_max,
+std::expected<Group::History, segments::Lack> Group::read_history(TxnId from, Portion portion,
                                                                   Context& context, Index first) {
   History history;
   std::uint64_t bytes = 0;
   const bool by_id = first == Index();
   segments::Target target = by_id ? segments::Target(from) : segments::Target(first);
-  while ((history.last == Index() || history.last + 1 < core_.first_index()) && bytes < bytes_max) {
+  while ((history.last == Index() || history.last + 1 < core_.first_index()) && bytes < portion.bytes_max) {
     const auto block = context.archive.read(id_, target, context.out.disk);
     if (!block && history.last == Index()) return std::unexpected(block.error());
     if (!block) break;
@@ -145,7 +145,7 @@ std::expected<Group::History, segments::Lack> Group::read_history(TxnId from, st
       const auto transactions = transactions_in(entry);
       if (!transactions) return std::unexpected(segments::Lack::damaged);
       if (by_id && history.payloads.empty() && transactions->first + transactions->count <= from) continue;
-      if (!feed_has_room(history.payloads.size(), bytes + entry.payload.size(), bytes_max)) return history;
+      if (!portion.has_room(history.payloads.size(), bytes + entry.payload.size())) return history;
       bytes += entry.payload.size();
       history.payloads.push_back(entry.payload);
       history.last = entry.identity.index;

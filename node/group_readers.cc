@@ -136,18 +136,14 @@ bool Group::is_dropped(segments::Lack lack, const Context& context) const {
          oldest->begin.next_id <= low_water(context.cluster);
 }
 
-// For one more entry behind so many, with which the answer would have `bytes`.
-bool Group::feed_has_room(std::size_t entries, std::uint64_t bytes, std::uint64_t bytes_max) const {
-  return entries == 0 || (entries < options_.feed_entries_max && bytes <= bytes_max);
-}
-
 bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
   FeedResult result;
   result.high_water = state_.next_id();
+  const Portion portion{waiting.feed.bytes_max, options_.feed_entries_max};
   std::uint64_t bytes = 0;
   Index at = waiting.feed.entry.value_or(Index());
   if (at == Index() ? waiting.feed.from < state_.first_id() : at < core_.first_index()) {
-    auto history = read_history(waiting.feed.from, waiting.feed.bytes_max, context, at);
+    auto history = read_history(waiting.feed.from, portion, context, at);
     if (!history) return refuse_lack(waiting.call, waiting.feed.from, history.error(), context);
     note(NoteMark{"group.feeds_history"}, context);
     result.entries = std::move(history->payloads);
@@ -160,7 +156,7 @@ bool Group::answer_entries(const WaitingFeed& waiting, Context& context) {
   for (; at >= core_.first_index() && at <= state_.applied(); ++at) {
     const EntryIdentity identity = *core_.at(at);
     if (identity.kind != EntryKind::transactions) continue;
-    if (!feed_has_room(result.entries.size(), bytes + identity.size, waiting.feed.bytes_max)) break;
+    if (!portion.has_room(result.entries.size(), bytes + identity.size)) break;
     const Bytes* body = body_of(at);
     if (body == nullptr) {
       want(at, context);
@@ -186,7 +182,7 @@ bool Group::answer_matches(WaitingFeed& waiting, Context& context) {
   bool enough = false;
   std::optional<Index> missing;
   if (feed.from < state_.first_id()) {
-    const auto history = read_history(feed.from, std::max<std::uint64_t>(scan_max, 1), context);
+    const auto history = read_history(feed.from, {std::max<std::uint64_t>(scan_max, 1)}, context);
     if (!history) return refuse_lack(waiting.call, feed.from, history.error(), context);
     return answer_selected(waiting, selection, history->payloads, context);
   }
@@ -255,7 +251,7 @@ bool Group::answer_lookup(const WaitingLookup& waiting, Context& context) {
   }
   if (waiting.id < state_.base().next) return refuse_dropped(waiting.call, context);
   if (waiting.id < state_.first_id()) {
-    const auto history = read_history(waiting.id, 1, context);
+    const auto history = read_history(waiting.id, {.bytes_max = 1}, context);
     if (!history) return refuse_lack(waiting.call, waiting.id, history.error(), context);
     result.transaction = find_transaction(history->payloads.front(), waiting.id);
   } else if (waiting.id < state_.next_id()) {
