@@ -25,7 +25,8 @@ add_library(reel_simulation STATIC simulation/workloads/bank_client.cc simulatio
             simulation/workloads/log_client.cc simulation/mischief.cc simulation/moments.cc simulation/noticed.cc
             simulation/oracles.cc simulation/workloads/overload_client.cc simulation/workloads/programs.cc
             simulation/workloads/view_client.cc simulation/workloads/query_client.cc replay/recording.cc
-            simulation/rolling_upgrade.cc simulation/tokens.cc simulation/rpc_machine.cc simulation/shape.cc replay/shrink.cc
+            simulation/rolling_upgrade.cc simulation/tokens.cc simulation/rpc_machine.cc simulation/options.cc simulation/shape.cc
+            replay/shrink.cc
             simulation/simulated_machine.cc simulation/simulated_cluster.cc simulation/simulation.cc
             simulation/simulation_clients.cc simulation/simulation_liveness.cc
             simulation/simulation_rest.cc simulation/rest_watch.cc

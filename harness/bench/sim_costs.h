@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "harness/simulation/shape.h"
+#include "harness/simulation/options.h"
 
 namespace reel::harness {
 

@@ -7,7 +7,7 @@
 
 #include "harness/campaign/campaign_file.h"
 #include "harness/campaign/search.h"
-#include "harness/simulation/shape.h"
+#include "harness/simulation/options.h"
 
 namespace reel::harness {
 
