@@ -160,7 +160,8 @@ class World {
   io::Host* host(io::NodeId id);                 // nullptr when down
   Disk& disk(io::NodeId id);
   std::vector<io::NodeId> machines(MachineRole role) const;  // in order of add()
-  [[nodiscard]] io::Now now_at(io::NodeId id) const;         // what its clock says
+  io::Rights rights_of(io::NodeId id) const { return rights_at(index_of(id)); }
+  [[nodiscard]] io::Now now_at(io::NodeId id) const;  // what its clock says
 
   // Running. Each returns when the world has failed, too. ---------------------------------------------------
   bool step();                       // one queue entry; false: nothing left, or failed

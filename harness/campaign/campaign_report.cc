@@ -57,8 +57,6 @@ std::vector<Cell> cells_of(sim::FaultKind kind) {
 bool is_noticeable(sim::FaultKind kind, Workload workload) {
   const bool groups = workload == Workload::mixed || workload == Workload::groups;
   if (kind == sim::FaultKind::client_zombie) return groups;
-  if (kind == sim::FaultKind::admin_revoke)
-    return workload != Workload::backups;  // none of its clients bears it
   // Nobody else may write into their partitions.
   if (kind == sim::FaultKind::load_burst) return workload != Workload::views && workload != Workload::backups;
   // These repeat and contend on purpose: no fault is credited with that.

@@ -378,9 +378,14 @@ void Oracles::compare_states(std::span<const node::Node* const> nodes) {
   }
 }
 
+bool Oracles::is_shut_out(NodeId client, const std::string& why) {
+  if (!why.contains("token") || !may_be_shut_out_ || !may_be_shut_out_(client)) return false;
+  mark("client.shut_out");
+  return true;
+}
+
 void Oracles::gave_up(NodeId client, const std::string& oracle, const std::string& why) {
-  if (why.contains("token") && may_be_shut_out_ && may_be_shut_out_(client)) return mark("client.shut_out");
-  complain(oracle, why);
+  if (!is_shut_out(client, why)) complain(oracle, why);
 }
 
 void Oracles::complain(const std::string& oracle, const std::string& text) {

@@ -114,7 +114,9 @@ class Oracles final : public node::StepObserver {
   // Replicas that have applied the same entries would save the same bytes. Digests do not tell: they are chains over what was applied,
   // and come back from a snapshot whatever else it has lost. O(all states).
   void compare_states(std::span<const node::Node* const> nodes);
-  // A client's library has given up, for this reason. That is a complaint, unless it names the token, and that is revoked.
+  // Whether this reason names the client's token, and that is revoked; then it leaves a mark.
+  [[nodiscard]] bool is_shut_out(NodeId client, const std::string& why);
+  // A client's library has given up, for this reason. That is a complaint, unless it is shut out.
   void gave_up(NodeId client, const std::string& oracle, const std::string& why);
   // A client's own complaint (a damaged or skipping feed, a refusal that cannot be).
   void complain(const std::string& oracle, const std::string& text);

@@ -265,7 +265,7 @@ sim::FaultPlan Simulation::draw_plan() {
   plan.moment_skips_max = moment_skips_max();
   if (shape_.group_members > 0) plan.client_lease = shape_.group_patience;
   plan.lease_holders = members_;
-  plan.token_holders = library_users_;
+  plan.token_holders = token_holders_;
   if (options_.workload == Workload::overload)
     plan.calm_permille = 500;  // only they say what load alone does
   if (options_.setting == Setting::harsh) {
@@ -428,7 +428,7 @@ void Simulation::stopped(NodeId node, const node::Stop& stop) {
 void Simulation::reached(std::string_view mark) {
   if (mark == "node.hands_over" || mark == "group.transfer_ordered") handed_over_ = world().time();
   const bool is_refusal = mark == "node.refused_call";
-  const bool is_for_a_token = is_refusal && std::ranges::any_of(library_users_, [this](NodeId id) {
+  const bool is_for_a_token = is_refusal && std::ranges::any_of(token_holders_, [this](NodeId id) {
                                 return is_revoked(world(), id);
                               });
   noticed_->marked(mark, world().time(), is_for_a_token || is_deliberate(mark));

@@ -303,7 +303,7 @@ class Simulation final : private sim::Observer, private sim::FiringListener, pri
   std::unique_ptr<ClusterMischief> mischief_;
   std::unique_ptr<sim::Faults> faults_;
   std::vector<NodeId> clients_;
-  std::vector<NodeId> library_users_;  // of them, those that have a Conduct
+  std::vector<NodeId> token_holders_;  // of them, those that can bear admin.revoke
   std::vector<Asker> askers_;          // those that take part
   std::vector<NodeId> core_;
   std::vector<NodeId> partly_cut_;  // from it; while there are any, clients are judged, and replicas are not

@@ -418,6 +418,7 @@ void Simulation::add_backup_client() {
   };
   backup_memory_ = std::make_unique<BackupMemory>();
   await("the backup client", plan.self, &backup_memory_->steps, steps);
+  token_holders_.push_back(plan.self);
   add_client(
       plan.self, std::nullopt,
       [this, plan](io::Ports& ports) {
@@ -447,7 +448,7 @@ void Simulation::add_client(NodeId id, std::optional<Conduct> conduct, sim::Host
   if (conduct) {
     conduct->nodes = voters_.size();
     excuse(*conduct, rare_);
-    library_users_.push_back(id);
+    token_holders_.push_back(id);
   }
   sim::MachineOptions machine;
   machine.id = id;

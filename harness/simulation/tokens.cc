@@ -29,7 +29,7 @@ std::map<io::NodeId, io::Rights> own_tokens_at(sim::World& world, const sim::Fau
   for (const io::NodeId client : world.machines(sim::MachineRole::client)) {
     if (std::ranges::none_of(plan.programs, [&](const auto& program) { return revokes(program, client); }))
       continue;
-    tokens[client] = rights_left(world, client, node).value_or(sim::MachineOptions().rights);
+    tokens[client] = rights_left(world, client, node).value_or(world.rights_of(client));
   }
   return tokens;
 }

@@ -115,6 +115,7 @@ class BackupClient final : public BlockingCalls {
     // Whoever obeys would lose what is sound.
     if (!store().watch().is_damaged() && refusal.contains(": remove "))
       oracles_.complain("client-refused", "an operator is told to remove a sound file; " + refusal);
+    if (oracles_.is_shut_out(plan_.self, refusal)) return false;
     is_refused_ = !was_struck && !(copied && gives_up_backup(*copied)) && !store().follow_advice() &&
                   now().monotonic - begun < kLeastPatience;
     if (is_refused_) oracles_.complain("client-refused", refusal);
