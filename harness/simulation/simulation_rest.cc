@@ -43,9 +43,11 @@ std::vector<NodeId> able_to_lead(const SimulatedCluster& cluster, const std::vec
   return able;
 }
 
-std::optional<std::string> imbalance(const node::Node& witness, const std::vector<NodeId>& nodes) {
-  const std::vector<GroupStatus> groups = witness.status().groups;
-  const auto led_by = [&](NodeId node) { return std::ranges::count(groups, node, &GroupStatus::leader); };
+// Each is asked for itself: a follower whose timeout is shorter than its leader's heartbeats knows of no leader most of the time.
+std::optional<std::string> imbalance(const SimulatedCluster& cluster, const std::vector<NodeId>& nodes) {
+  const auto led_by = [&](NodeId node) {
+    return std::ranges::count(cluster.driver(node)->node().status().groups, node, &GroupStatus::leader);
+  };
   const auto [idle, busy] = std::ranges::minmax(nodes, {}, led_by);
   if (led_by(busy) <= led_by(idle) + 1) return std::nullopt;
   return "leaders are not spread; node " + std::to_string(busy.value) + " has " +
@@ -102,8 +104,7 @@ bool Simulation::rests_after_power_loss() {
   for (const NodeId id : core_) world().crash(id, order);
   // Not before: a node that has lost what it was given is passed over for minutes.
   const auto unbalanced = [this] {
-    return is_gentle() ? imbalance(driver(core_.front())->node(), able_to_lead(*cluster_, core_))
-                       : std::nullopt;
+    return is_gentle() ? imbalance(*cluster_, able_to_lead(*cluster_, core_)) : std::nullopt;
   };
   if (!come_to_rest(unbalanced)) return false;
   for (const NodeId id : core_) {
