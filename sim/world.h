@@ -160,7 +160,8 @@ class World {
   io::Host* host(io::NodeId id);                 // nullptr when down
   Disk& disk(io::NodeId id);
   std::vector<io::NodeId> machines(MachineRole role) const;  // in order of add()
-  io::Rights rights_of(io::NodeId id) const { return rights_at(index_of(id)); }
+  // Of its calls, while nothing is revoked.
+  [[nodiscard]] io::Rights rights_of(io::NodeId id) const { return rights_at(index_of(id)); }
   [[nodiscard]] io::Now now_at(io::NodeId id) const;  // what its clock says
 
   // Running. Each returns when the world has failed, too. ---------------------------------------------------
