@@ -2,8 +2,20 @@
 
 #include <algorithm>
 #include <charconv>
+#include <initializer_list>
 
 namespace reel::harness {
+namespace {
+
+template <class Enum>
+std::optional<Enum> by_name(std::string_view name, std::initializer_list<Enum> all) {
+  for (const Enum each : all) {
+    if (name == name_of(each)) return each;
+  }
+  return std::nullopt;
+}
+
+}  // namespace
 
 const char* name_of(Mode mode) { return mode == Mode::bounded ? "bounded" : "unbounded"; }
 
@@ -44,34 +56,21 @@ const char* name_of(Wire wire) {
 }
 
 std::optional<Mode> mode_by_name(std::string_view name) {
-  for (const Mode mode : {Mode::bounded, Mode::unbounded}) {
-    if (name == name_of(mode)) return mode;
-  }
-  return std::nullopt;
+  return by_name(name, {Mode::bounded, Mode::unbounded});
 }
 
 std::optional<Setting> setting_by_name(std::string_view name) {
-  for (const Setting setting : {Setting::calm, Setting::normal, Setting::harsh}) {
-    if (name == name_of(setting)) return setting;
-  }
-  return std::nullopt;
+  return by_name(name, {Setting::calm, Setting::normal, Setting::harsh});
 }
 
 std::optional<Workload> workload_by_name(std::string_view name) {
-  for (const Workload workload :
-       {Workload::mixed, Workload::append, Workload::feed, Workload::log, Workload::locks, Workload::bank,
-        Workload::groups, Workload::lists, Workload::views, Workload::overload, Workload::machines,
-        Workload::backups}) {
-    if (name == name_of(workload)) return workload;
-  }
-  return std::nullopt;
+  using enum Workload;
+  return by_name(name,
+                 {mixed, append, feed, log, locks, bank, groups, lists, views, overload, machines, backups});
 }
 
 std::optional<Wire> wire_by_name(std::string_view name) {
-  for (const Wire wire : {Wire::values, Wire::encoded, Wire::rpc}) {
-    if (name == name_of(wire)) return wire;
-  }
-  return std::nullopt;
+  return by_name(name, {Wire::values, Wire::encoded, Wire::rpc});
 }
 
 std::map<std::string, std::string> SimulationOptions::to_map() const {
