@@ -60,7 +60,9 @@ Marks MarkReader::round(const std::set<GroupId>& groups) {
   Marks marks;
   const auto mark_of = [](GroupId group) { return HighWaterCall{group, true}; };
   for (const auto& [group, answer] : ask(groups, mark_of, kMarksPatience)) {
-    if (!answer) BackupQuestions::refuse_reply(answer.error(), kMarks);
+    if (!answer && answer.error().code == ErrorCode::deadline_exceeded)
+      BlockingCalls::refuse_silence(text_of(group), kMarksPatience);
+    if (!answer) BackupQuestions::refuse_reply(answer.error(), text_of(group));
     marks.emplace(group, std::get<HighWaterResult>(*answer).high_water);
   }
   return marks;
@@ -87,8 +89,13 @@ MarkReader::Answers MarkReader::ask(const std::set<GroupId>& groups, const CallT
       if (const auto& made = calls_.out().calls(); !made.empty()) asked.try_emplace(made.back().call, group);
       until = std::min(until, question.deadline());
       if (!question.answer()) continue;
-      answers.emplace(group, *question.answer());
-      if (*question.answer()) leaders_[group] = question.place();
+      const client::Answer& answer = answers.emplace(group, *question.answer()).first->second;
+      if (answer) {
+        leaders_[group] = question.place();
+      } else if (answer.error().code == ErrorCode::unauthorized) {
+        calls_.cancel_all();
+        BackupQuestions::refuse_reply(answer.error(), text_of(group));
+      }
     }
     std::erase_if(open, [](const auto& one) { return one.second.answer().has_value(); });
     if (open.empty()) break;

@@ -28,7 +28,8 @@ class MarkReader {
  public:
   explicit MarkReader(BlockingCalls& calls) : calls_(calls) {}
 
-  // Looks for one moment for some seconds. Refuses (CommandError) when a partition gives no answer for a minute.
+  // Looks for one moment for some seconds. Refuses (CommandError) when a partition gives no answer for a minute, or
+  // the token is refused.
   [[nodiscard]] Cut read(const std::set<GroupId>& groups);
 
  private:
@@ -39,7 +40,7 @@ class MarkReader {
   // After which time they may be asked again.
   io::Duration pause(const std::set<GroupId>& groups, io::Duration length);
   Marks round(const std::set<GroupId>& groups);
-  // Of each partition's leader. An error is the last one within `patience`.
+  // Of each partition's leader. An error is the last one within `patience`; a token that is refused ends the command.
   Answers ask(const std::set<GroupId>& groups, const CallTo& call, io::Duration patience);
   io::Instant now() const { return calls_.now().monotonic; }
 

@@ -59,7 +59,8 @@ void PartitionRestore::run() {
     const TxnId here = compare();
     tries = here == before ? tries + 1 : 0;
     if (tries > 0) cluster_.calls().sleep(kPause, text_of(group_));
-    if (tries > kTriesMax) refuse(text_of(group_) + ": it does not get any further: see `reel status`");
+    if (tries > kTriesMax)
+      lose_patience(text_of(group_) + ": it does not get any further: see `reel status`");
     before = here;
   }
   if (const TxnId end = cluster_.high_water(group_).high_water; end != source_.until) refuse_other(end);

@@ -38,8 +38,8 @@ std::expected<FeedResult, TxnId> BackupQuestions::feed(GroupId group, TxnId from
     if (!feed->entries.empty())
       refuse(text_of(group) + ": a node is of an earlier version: use the `reel` of that version");
   }
-  refuse(text_of(group) + ": no node that answers has transaction " + std::to_string(from.value) +
-         ": see `reel status`, and run it again when a majority is up, or with --unsafe");
+  lose_patience(text_of(group) + ": no node that answers has transaction " + std::to_string(from.value) +
+                ": see `reel status`, and run it again when a majority is up, or with --unsafe");
 }
 
 std::vector<ReaderGroupStatus> BackupQuestions::reader_groups() {

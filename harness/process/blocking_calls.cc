@@ -59,8 +59,12 @@ ClientReply BlockingCalls::insist(const ClientCall& call, io::Duration patience,
   const client::Answer& answer = *question.answer();
   if (answer) return *answer;
   if (answer.error().code != ErrorCode::deadline_exceeded) return answer.error();
-  refuse(who + ": no answer for " + std::to_string(patience.ns / 1'000'000'000) +
-         " s: see `reel status`; is a majority of the nodes up?");
+  refuse_silence(who, patience);
+}
+
+void BlockingCalls::refuse_silence(const std::string& who, io::Duration patience) {
+  lose_patience(who + ": no answer for " + std::to_string(patience.ns / 1'000'000'000) +
+                " s: see `reel status`; is a majority of the nodes up?");
 }
 
 void BlockingCalls::tell(client::Question& question, const Reply& reply) const {

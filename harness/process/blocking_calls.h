@@ -36,9 +36,11 @@ class BlockingCalls : public io::Host {
 
   // Asks node after node, and the leader that they name, until one gives a result, or an error that asking again does not
   // change; `first` says which of nodes() is asked first, round and round. Only for calls that may be repeated, while no other is
-  // open. Refuses after `patience` (0: never).
+  // open. Refuses (OutOfPatience) after `patience` (0: never).
   [[nodiscard]] ClientReply insist(const ClientCall& call, io::Duration patience, const std::string& who,
                                    std::size_t first = 0);
+  // As insist() does then.
+  [[noreturn]] static void refuse_silence(const std::string& who, io::Duration patience);
   // Which of nodes() has answered insist() last: whoever asks it first does not wait for a silent one each time.
   std::size_t answering() const { return answering_; }
   // Hands the reply to the question that it may be of.

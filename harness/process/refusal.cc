@@ -14,6 +14,7 @@ std::string one_line(std::string text) {
 }  // namespace
 
 void refuse(std::string text) { throw CommandError{Exit::finding, one_line(std::move(text))}; }
+void lose_patience(std::string text) { throw OutOfPatience{{Exit::finding, one_line(std::move(text))}}; }
 void misuse(std::string text) { throw CommandError{Exit::usage, one_line(std::move(text))}; }
 
 std::string shown(std::string_view text) {

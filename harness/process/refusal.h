@@ -24,8 +24,11 @@ struct CommandError {
   Exit code;
   std::string text;
 };
+// One that says only that the cluster did not serve it in time.
+struct OutOfPatience : CommandError {};
 // Control characters become spaces: a part of the text may come from anybody's file.
 [[noreturn]] void refuse(std::string text);
+[[noreturn]] void lose_patience(std::string text);
 [[noreturn]] void misuse(std::string text);
 
 // Text from a file or an argument, fit to be a part of that one line: no control characters, at most 100 bytes.

@@ -31,7 +31,11 @@ class BackupClient final : public BlockingCalls {
     const auto* error = body.is<ClientReply>() ? std::get_if<CallError>(&body.get<ClientReply>()) : nullptr;
     if (error != nullptr && error->code == ErrorCode::truncated && copying_)
       store().watch().dropped(*copying_, TxnId(error->limit));
+    const bool is_unauthorized = error != nullptr && error->code == ErrorCode::unauthorized;
+    const std::uint64_t failed = commands_failed_;
     BlockingCalls::on_reply(call, std::move(body));
+    if (is_unauthorized && commands_failed_ == failed)
+      oracles_.complain("conduct", "a command goes on although its token was refused");
   }
 
  private:
@@ -99,25 +103,30 @@ class BackupClient final : public BlockingCalls {
   bool command(const std::function<void()>& body) {
     const io::Instant begun = now().monotonic;
     std::string refusal;
+    bool has_waited = false;
     store().maybe_arm();
     try {
       body();
       store().after_command();
       return true;
+    } catch (const OutOfPatience& error) {
+      refusal = error.text;
+      has_waited = now().monotonic - begun >= kLeastPatience;
     } catch (const CommandError& error) {
       refusal = error.text;
     } catch (const SimulatedFiles::Killed&) {
       oracles_.mark("client.backup_killed");
     }
     cancel_all();
+    ++commands_failed_;
     const std::optional<GroupId> copied = std::exchange(copying_, std::nullopt);
     const bool was_struck = store().after_command();
     // Whoever obeys would lose what is sound.
     if (!store().watch().is_damaged() && refusal.contains(": remove "))
       oracles_.complain("client-refused", "an operator is told to remove a sound file; " + refusal);
     if (oracles_.is_shut_out(plan_.self, refusal)) return false;
-    is_refused_ = !was_struck && !(copied && gives_up_backup(*copied)) && !store().follow_advice() &&
-                  now().monotonic - begun < kLeastPatience;
+    is_refused_ =
+        !was_struck && !(copied && gives_up_backup(*copied)) && !store().follow_advice() && !has_waited;
     if (is_refused_) oracles_.complain("client-refused", refusal);
     return false;
   }
@@ -266,6 +275,7 @@ class BackupClient final : public BlockingCalls {
   Oracles& oracles_;
   ClientChoices choices_;
   std::optional<GroupId> copying_;
+  std::uint64_t commands_failed_ = 0;
   bool is_refused_ = false;  // without a reason
   sim::Fiber fiber_;         // last: while it is unwound, the rest is still there
 };
