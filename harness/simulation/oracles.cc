@@ -379,7 +379,7 @@ void Oracles::compare_states(std::span<const node::Node* const> nodes) {
 }
 
 bool Oracles::is_shut_out(NodeId client, const std::string& why) {
-  if (!why.contains("token") || !may_be_shut_out_ || !may_be_shut_out_(client)) return false;
+  if (!is_shut_out_ || !is_shut_out_(client, why)) return false;
   mark("client.shut_out");
   return true;
 }

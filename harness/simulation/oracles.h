@@ -55,10 +55,9 @@ class Oracles final : public node::StepObserver {
   // A node is of a release that does not tell its peers the time.
   void excuse_times() { times_.excuse_times(); }
   void demand_leases();
-  // Says which clients may be told now that they are unauthorized. Without it: none.
-  void allow_refusals(std::function<bool(NodeId)> may_be_shut_out) {
-    may_be_shut_out_ = std::move(may_be_shut_out);
-  }
+  // Says whether a client that gives up now for this reason is shut out. Without it: none is.
+  using ShutOut = std::function<bool(NodeId client, const std::string& why)>;
+  void allow_refusals(ShutOut is_shut_out) { is_shut_out_ = std::move(is_shut_out); }
   // Nothing of this session may ever commit: its calls are none.
   void forbid(SessionId session) { forbidden_ = session; }
 
@@ -114,7 +113,7 @@ class Oracles final : public node::StepObserver {
   // Replicas that have applied the same entries would save the same bytes. Digests do not tell: they are chains over what was applied,
   // and come back from a snapshot whatever else it has lost. O(all states).
   void compare_states(std::span<const node::Node* const> nodes);
-  // Whether this reason names the client's token, and that is revoked; then it leaves a mark.
+  // Whether the client was told this with an error `unauthorized`, and its token is revoked; then it leaves a mark.
   [[nodiscard]] bool is_shut_out(NodeId client, const std::string& why);
   // A client's library has given up, for this reason. That is a complaint, unless it is shut out.
   void gave_up(NodeId client, const std::string& oracle, const std::string& why);
@@ -172,7 +171,7 @@ class Oracles final : public node::StepObserver {
   };
   std::vector<Machine> machines_;  // by partition; none: they have no machines
   std::function<void(std::string_view)> marked_;
-  std::function<bool(NodeId)> may_be_shut_out_;
+  ShutOut is_shut_out_;
   std::optional<model::Violation> violation_;
   std::string complaint_;  // keeps the name of a complaint alive
   std::uint64_t acknowledged_ = 0;

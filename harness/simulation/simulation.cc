@@ -114,7 +114,9 @@ Simulation::Simulation(const SimulationOptions& options, std::span<const sim::Ov
   faults_ = std::make_unique<sim::Faults>(world(), ledger_, draw_plan());
   faults_->set_mischief(mischief_.get());
   if (std::ranges::none_of(faults_->plan().programs, voids_leases)) oracles().demand_leases();
-  oracles().allow_refusals([this](NodeId client) { return may_be_shut_out(world(), client, shape_.rpc); });
+  oracles().allow_refusals([this](NodeId client, const std::string& why) {
+    return traffic_.quotes_unauthorized(client, why) && may_be_shut_out(world(), client, shape_.rpc);
+  });
 }
 
 Simulation::~Simulation() {

@@ -23,6 +23,7 @@ class Traffic::TappedClient final : public io::Host, private io::Remote, private
     watch_.reset();
     program_.reset();  // it may still call
     open_.clear();
+    traffic_.unauthorized_.erase(self_);
   }
 
   void on_start() override {
@@ -76,8 +77,10 @@ class Traffic::TappedClient final : public io::Host, private io::Remote, private
   void end(io::CallId id, std::optional<io::Parcel> reply) {
     const auto call = std::ranges::find(open_, id, &Call::id);
     if (call == open_.end()) return;
-    if (watch_)
-      watch_->on_reply(id, reply && reply->is<ClientReply>() ? &reply->get<ClientReply>() : nullptr);
+    const ClientReply* body = reply && reply->is<ClientReply>() ? &reply->get<ClientReply>() : nullptr;
+    if (watch_) watch_->on_reply(id, body);
+    if (const auto* error = std::get_if<CallError>(body); error && error->code == ErrorCode::unauthorized)
+      traffic_.unauthorized_[self_].insert(error->text);
     traffic_.last_exchange_ = {world_.events(), self_, std::move(*call), std::move(reply)};
     open_.erase(call);
   }
@@ -97,6 +100,12 @@ std::unique_ptr<io::Host> Traffic::tap(const sim::World& world, NodeId client, i
                                        const sim::HostFactory& program,
                                        const std::optional<Conduct>& conduct) {
   return std::make_unique<TappedClient>(*this, world, client, ports, program, conduct);
+}
+
+bool Traffic::quotes_unauthorized(NodeId client, std::string_view why) const {
+  const auto texts = unauthorized_.find(client);
+  return texts != unauthorized_.end() &&
+         std::ranges::any_of(texts->second, [why](const std::string& text) { return why.contains(text); });
 }
 
 void Traffic::on_step(const node::Node& node, const io::Now&, const node::Event& event,

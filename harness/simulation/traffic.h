@@ -1,5 +1,5 @@
 // What programs have said and wait for, as they see it: the simulated network knows of RPC only the bytes. For people who inspect a
-// run, and for caller_watch.h; the course of a run does not depend on it.
+// run, and for oracles (caller_watch.h, Oracles::is_shut_out).
 #pragma once
 
 #include <cstddef>
@@ -7,6 +7,9 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
+#include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -49,6 +52,8 @@ class Traffic final : public node::StepObserver {
   const Exchange& last_exchange() const { return last_exchange_; }
   // By sender and receiver, if steps are observed: what was sent since the last message that arrived. It is under way, or lost.
   const std::map<std::pair<NodeId, NodeId>, std::deque<PeerMessage>>& unheard() const { return unheard_; }
+  // Whether `why` holds the words of an error `unauthorized` that the client was given in its present life.
+  bool quotes_unauthorized(NodeId client, std::string_view why) const;
   // The first of any client.
   const std::optional<model::Violation>& misconduct() const { return misconduct_; }
 
@@ -56,6 +61,7 @@ class Traffic final : public node::StepObserver {
   class TappedClient;
 
   std::map<NodeId, std::vector<Call>> open_calls_;
+  std::map<NodeId, std::set<std::string>> unauthorized_;  // the texts
   Exchange last_exchange_;
   std::map<std::pair<NodeId, NodeId>, std::deque<PeerMessage>> unheard_;
   std::optional<model::Violation> misconduct_;
