@@ -267,12 +267,13 @@ void Loop::on_stop_signal(std::function<void(int)> callback) {
   tasks_.add(hear(SIGTERM));
 }
 
-kj::Promise<void> Loop::hear(int signal) {
-  return port().onSignal(signal).then([this, signal](siginfo_t&&) {
+kj::Promise<void> Loop::hear(int signal, std::int64_t echo_end_ns) {
+  return port().onSignal(signal).then([this, signal, echo_end_ns](siginfo_t&&) {
+    if (boottime_ns() < echo_end_ns) return hear(signal, echo_end_ns);
     note_activity();
     heard_stop_signal_ = true;
     stop_signal_(signal);
-    return hear(signal);
+    return hear(signal, boottime_ns() + kEcho.ns);
   });
 }
 

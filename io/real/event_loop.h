@@ -128,7 +128,9 @@ class Loop final : private kj::TaskSet::ErrorHandler {
   [[nodiscard]] kj::Own<void> watch(int descriptor, std::function<void()> readable);
 
   // SIGINT and SIGTERM: capture in main() before any thread starts (the mask is inherited), then let one loop
-  // hear them. The callback gets the signal's number, and comes again if the user insists.
+  // hear them. The callback gets the signal's number, and comes again if the user insists; not for the same
+  // signal within kEcho, since timeout(1) sends each twice: to its command, and to the process group.
+  static constexpr io::Duration kEcho = io::milliseconds(250);
   static void capture_stop_signals();
   void on_stop_signal(std::function<void(int)> callback);
   // Once and for all. A stop() may be one of several in its turn, and nobody learns of it.
@@ -146,7 +148,7 @@ class Loop final : private kj::TaskSet::ErrorHandler {
   // Runs turns until wake() or `limit`.
   void sleep(const kj::Maybe<io::Duration>& limit);
   void wake();
-  kj::Promise<void> hear(int signal);
+  kj::Promise<void> hear(int signal, std::int64_t echo_end_ns = 0);
 
   kj::AsyncIoContext io_;
   LoopOptions options_;

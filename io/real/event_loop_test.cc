@@ -105,6 +105,25 @@ TEST(Loop, HearsStopSignals) {
   EXPECT_EQ(heard, (std::vector<int>{SIGTERM, SIGINT}));
 }
 
+// Under timeout(1) a command that winds up took the second copy of the signal for "end at once".
+TEST(Loop, HearsASignalOnceThatIsSentTwice) {
+  Loop::capture_stop_signals();
+  Loop loop;
+  int heard = 0;
+  loop.on_stop_signal([&](int) { ++heard; });
+  const io::Instant begun = monotonic_now();
+  ::kill(::getpid(), SIGTERM);
+  ASSERT_TRUE(loop.run_until([&] { return heard == 1; }, io::seconds(60)));
+  ::kill(::getpid(), SIGTERM);
+  ASSERT_TRUE(loop.run_for(Loop::kEcho / 10));
+  const bool was_held_up = monotonic_now() - begun >= Loop::kEcho;
+  EXPECT_TRUE(heard == 1 || was_held_up);
+  ASSERT_TRUE(loop.run_for(Loop::kEcho * 2));
+  const int before = heard;
+  ::kill(::getpid(), SIGTERM);
+  EXPECT_TRUE(loop.run_until([&] { return heard > before; }, io::seconds(60)));
+}
+
 // A benchmark that waits for its end could go on for its ten minutes after Ctrl-C, or the next one not begin.
 TEST(Loop, StopsWaitingWhenItIsStopped) {
   Loop loop;
