@@ -261,7 +261,7 @@ class AppendHost final : public client::Driver {
     if (now - waiting_since_ >= kHolePatience && stands_behind_a_hole()) return loop_.stop();
     if (flags_.patience_s == 0 || now - waiting_since_ < std::chrono::seconds(flags_.patience_s)) return;
     error_ = "the cluster committed nothing for " + std::to_string(flags_.patience_s) +
-             " s: see `reel status`; is a majority of its nodes up?";
+             " s: see `reel status` for whether a majority of its nodes is up";
     loop_.stop();
   }
 

@@ -257,7 +257,7 @@ class SubmitProgram final : public client::Driver {
 
 // ---- the command
 
-std::string why_not(const Work& work, const SubmissionLine& line) {
+std::string why_not(const Work& work, const SubmissionLine& line, const std::string& repeat) {
   const std::string id = std::to_string(work.refusal.id.value);
   switch (work.kind.value_or(Kind::unknown)) {
     case Kind::conflict: {
@@ -274,7 +274,7 @@ std::string why_not(const Work& work, const SubmissionLine& line) {
     default: break;
   }
   return "has an unknown outcome (" + work.why +
-         "): " + (work.forgotten ? "look for it with `reel feed`" : "repeat the command with its session");
+         "): " + (work.forgotten ? "look for it with `reel feed`" : repeat);
 }
 
 // An id that is not committed can not have been applied. (A node would wait until it knows more; that can be never.)
@@ -330,16 +330,17 @@ Exit report(const SubmitFlags& flags, const std::vector<SubmissionLine>& lines,
   }
   std::fflush(stdout);
   if (committed == lines.size()) return Exit::ok;
+  const std::string repeat = "repeat the command with --session " + text_of(session) + " --opened " + opened;
   if (interrupted || works.size() < lines.size()) {
     refuse((interrupted ? "interrupted; " : "a node has refused the token; ") + std::to_string(committed) +
-           " of " + std::to_string(lines.size()) + " were committed: repeat the command with --session " +
-           text_of(session) + " --opened " + opened);
+           " of " + std::to_string(lines.size()) + " were committed: " + repeat);
   }
   const auto first =
       std::ranges::find_if(works, [](const Work& work) { return work.kind != Kind::committed; });
   const auto line = static_cast<std::size_t>(first - works.begin());
   refuse(std::to_string(lines.size() - committed) + " of " + std::to_string(lines.size()) +
-         " were not committed; line " + std::to_string(line + 1) + " " + why_not(*first, lines[line]));
+         " were not committed; line " + std::to_string(line + 1) + " " +
+         why_not(*first, lines[line], repeat));
 }
 
 void check(const SubmitFlags& flags) {

@@ -818,8 +818,9 @@ class Submit(Contract):
         cluster = self.cluster()
         cluster.wait_for_leader()
         cluster.kill(1, 2)
-        stdout = self.refused(FINDING, ["line 1 has an unknown outcome", "session"], "submit", "-", *cluster.connect(),
-                              "--session", SESSION, "--json", input=b'{"data": "x", "deadline_ms": 100}')
+        stdout = self.refused(FINDING, ["line 1 has an unknown outcome", f"--session {SESSION} --opened 0="],
+                              "submit", "-", *cluster.connect(), "--session", SESSION,
+                              "--json", input=b'{"data": "x", "deadline_ms": 100}')
         self.assertEqual(self.outcomes(stdout)[0][0]["outcome"], "unknown")
         cluster.start(1)
         cluster.wait_for_leader()

@@ -82,7 +82,10 @@ void Question::pump(const io::Now& now, Calls& out) {
   if (now.monotonic >= options_.deadline) {
     give_up(out);
     CallError error = last_error_.value_or(CallError{});
-    if (!last_error_) error.text = "no node answered: see whether a majority of the cluster is up";
+    if (!last_error_ || error.code == ErrorCode::not_leader) {
+      error.text = last_error_ ? "no leader" : "no node";
+      error.text += " answered: see whether a majority of the cluster is up";
+    }
     error.code = ErrorCode::deadline_exceeded;
     answer_ = std::unexpected(std::move(error));
     return;

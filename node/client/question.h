@@ -47,7 +47,7 @@ class Question {
   // Ends it without an answer; a call that is out is cancelled.
   void give_up(Calls& out);
 
-  // Set at the end. An error is the last one that a node gave, or says that none answered.
+  // Set at the end. An error is the last one that a node gave, or says that none answered, or no leader.
   const std::optional<Answer>& answer() const { return answer_; }
   NodeId target() const { return options_.nodes[target_]; }
   // Which of the nodes that is: QuestionOptions::first of the next question.

@@ -28,5 +28,19 @@ TEST(Question, WaitsAsLongAsAnOverloadedNodeAsks) {
   EXPECT_EQ(question.answer().value().error().code, ErrorCode::deadline_exceeded);
 }
 
+// Whoever had waited a minute for a leader was told to "ask the leader and repeat the request".
+TEST(Question, DoesNotPassOnAdviceThatItHasFollowedInVain) {
+  const io::Instant end = io::Instant{} + io::seconds(1);
+  Question question({.nodes = {NodeId(1)}, .body = HighWaterCall{GroupId(1), true}, .deadline = end});
+  io::Now now{};
+  Calls out;
+  question.pump(now, out);
+  ASSERT_TRUE(
+      question.on_reply(out.calls().back().call, error_of(ErrorCode::not_leader, "ask the leader"), now));
+  now.monotonic = end;
+  question.pump(now, out);
+  EXPECT_TRUE(question.answer().value().error().text.starts_with("no leader answered"));
+}
+
 }  // namespace
 }  // namespace reel::client::question_test
