@@ -51,7 +51,7 @@ add_library(reel_campaign STATIC campaign/campaign.cc campaign/campaign_file.cc 
                                  ${source_digest})
 target_link_libraries(reel_campaign PUBLIC reel_simulation PRIVATE fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 add_library(reel_refusal STATIC process/durable_file.cc process/interruption.cc process/progress.cc process/real_files.cc
-            process/refusal.cc)
+            process/refusal.cc process/whole_file.cc)
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
                                             command/simulation_flags.cc command/trace.cc command/output_file.cc
@@ -76,7 +76,7 @@ reel_test(harness_simulation_test campaign/campaign_test.cc simulation/workloads
 reel_test(harness_refinement_test replay/refinement_test.cc LIBS reel_simulation)
 reel_test(harness_one_moment_test backup/one_moment_test.cc backup/one_moment.cc BRUTE_FORCE LIBS reel_messages)
 reel_test(harness_backup_test backup/new_entries_test.cc backup/partition_copy_test.cc LIBS reel_simulation)
-reel_test(harness_files_test backup/directory_test.cc conformance/files_test.cc LIBS reel_simulation)
+reel_test(harness_files_test backup/directory_test.cc conformance/files_test.cc process/whole_file_test.cc LIBS reel_simulation)
 reel_test(simulated_ports_test conformance/disk_conformance_test.cc conformance/port_contract.cc
                                conformance/simulated_ports_test.cc LIBS reel_sim reel_wire)
 # For users' own tests.

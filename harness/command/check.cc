@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <fstream>
-#include <iostream>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -16,6 +14,7 @@
 #include "harness/history/object_history.h"
 #include "harness/history/transaction_history.h"
 #include "harness/process/progress.h"
+#include "harness/process/whole_file.h"
 
 namespace reel::harness {
 namespace {
@@ -25,7 +24,7 @@ using model::Verdict;
 
 // What is listed on a terminal; --json has everything.
 constexpr std::size_t kCoreShown = 20;
-constexpr std::streamsize kReadBytes = 1 << 20;
+constexpr std::size_t kHistoryGibMax = 2;
 
 const char* word_of(Verdict verdict) {
   switch (verdict) {
@@ -86,16 +85,13 @@ Value one_of(const std::string& flag, const std::string& given, Value otherwise,
 }
 
 std::string CheckCommand::read_text() const {
-  std::ifstream file;
-  if (path != "-") file.open(path, std::ios::binary);
-  std::istream& in = path == "-" ? std::cin : file;
-  std::string text;
-  for (std::size_t size = 0; in; text.resize(size)) {
-    text.resize(size + std::size_t{kReadBytes});
-    in.read(text.data() + size, kReadBytes);
-    size += static_cast<std::size_t>(in.gcount());
+  auto content = read_whole_input(path, kHistoryGibMax << 30);
+  if (!content && content.error() == std::errc::file_too_large) {
+    misuse(fmt::format("the history '{}' is larger than {} GiB: split it by its keys", shown(path),
+                       kHistoryGibMax));
   }
-  if (!in.eof()) misuse("cannot read the history '" + shown(path) + "'");
+  if (!content) misuse("cannot read the history '" + shown(path) + "': " + content.error().message());
+  std::string text = std::move(*content);
   constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
   if (text.starts_with(kByteOrderMark)) text.erase(0, kByteOrderMark.size());
   return text;
@@ -432,7 +428,8 @@ void add_check(CLI::App& app, Run& run) {
   CLI::App* command =
       app.add_subcommand("check", "Judge a history of any system: linearizability, isolation");
   command->footer(
-      "A history is a file of events in the order in which they happened, or - for standard input:\n"
+      "A history is a file of events in the order in which they happened, of 2 GiB at most, or - for "
+      "standard input:\n"
       "  jsonl       {\"process\": 0, \"type\": \"invoke\", \"f\": \"write\", \"key\": \"x\", \"value\": 1}, "
       "an event a line\n"
       "  edn         {:process 0, :type :invoke, :f :write, :value 1}, as Jepsen stores it, or all in one "

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
-#include <cerrno>
 #include <cstdio>
-#include <cstring>
 #include <map>
 #include <memory>
 #include <nlohmann/json.hpp>
@@ -15,6 +13,7 @@
 #include "harness/command/session_text.h"
 #include "harness/command/submission_line.h"
 #include "harness/process/random_bits.h"
+#include "harness/process/whole_file.h"
 #include "harness/real/insistent_call.h"
 #include "io/wire/codec.h"
 #include "node/client/driver.h"
@@ -40,23 +39,13 @@ struct SubmitFlags {
 // ---- the input
 
 std::string read_input(const std::string& path) {
-  std::FILE* file = path == "-" ? stdin : std::fopen(path.c_str(), "rb");
-  if (file == nullptr) refuse("'" + shown(path) + "' cannot be read (" + std::strerror(errno) + ")");
-  std::string text;
-  std::vector<char> block(1u << 18);
-  while (const std::size_t got = std::fread(block.data(), 1, block.size(), file)) {
-    text.append(block.data(), got);
-    if (text.size() > kInputBytesMax) break;
-  }
-  const bool failed = std::ferror(file) != 0;
-  const std::string why = std::strerror(errno);
-  if (file != stdin) std::fclose(file);
-  if (failed) refuse("reading '" + shown(path) + "' failed (" + why + "); nothing was sent");
-  if (text.size() > kInputBytesMax) {
+  auto text = read_whole_input(path, kInputBytesMax);
+  if (text) return std::move(*text);
+  if (text.error() == std::errc::file_too_large) {
     refuse("'" + shown(path) + "' is larger than " + std::to_string(kInputBytesMax >> 20) +
            " MiB: split it; nothing was sent");
   }
-  return text;
+  refuse("'" + shown(path) + "' cannot be read (" + text.error().message() + "); nothing was sent");
 }
 
 std::vector<SubmissionLine> parse_input(const std::string& path) {

@@ -1566,6 +1566,9 @@ class Histories(Contract):
         self.refused(USAGE, ["--model is one of register", "queue"], "check", "--model", "queue", good)
         self.refused(USAGE, ["cannot read the history", "nowhere"], "check", "--model", "kv", self.directory / "nowhere")
         self.refused(USAGE, ["cannot read the history"], "check", "--model", "kv", self.directory)
+        os.truncate(huge := self.write("huge", []), 1 << 36)
+        self.refused(USAGE, ["larger than 2 GiB"], "check", "--model", "kv", huge)
+        self.refused(FINDING, ["larger than any trace"], "replay", huge)
         self.refused(USAGE, ["--format is one of"], "check", "--model", "kv", "--format", "xml", good)
         self.refused(USAGE, ["--nil is one of absent, any"], "check", "--model", "kv", "--nil", "some", good)
         self.refused(USAGE, ["--failed-cas means nothing to the model kv"], "check", "--model", "kv", "--failed-cas",

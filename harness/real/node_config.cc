@@ -18,10 +18,10 @@ struct TomlDefect {};
 #include <charconv>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <set>
 #include <sstream>
 
+#include "harness/process/whole_file.h"
 #include "io/ports/assert.h"
 #include "io/ports/hex.h"
 #include "node/log/record.h"
@@ -107,19 +107,14 @@ io::Duration milliseconds_of(Table& table, const char* key, std::uint64_t high, 
 
 // A text file of at most kTextFileBytesMax.
 std::string content_of(const std::string& path, const std::string& what) {
-  std::error_code error;
-  if (std::filesystem::is_directory(path, error))
+  auto content = read_whole_file(path, kTextFileBytesMax);
+  if (content) return std::move(*content);
+  if (content.error() == std::errc::is_a_directory)
     refuse("the " + what + " '" + path + "' is a directory: name a file");
-  std::ifstream file(path, std::ios::binary);
-  if (!file)
-    refuse("cannot read the " + what + " '" + path + "' (" + std::strerror(errno) +
-           "): name a file that can be read");
-  std::string content(kTextFileBytesMax + 1, '\0');
-  file.read(content.data(), static_cast<std::streamsize>(content.size()));
-  content.resize(static_cast<std::size_t>(file.gcount()));
-  if (content.size() > kTextFileBytesMax)
+  if (content.error() == std::errc::file_too_large)
     refuse("'" + path + "' is no " + what + ": it is larger than 1 MiB");
-  return content;
+  refuse("cannot read the " + what + " '" + path + "' (" + content.error().message() +
+         "): name a file that can be read");
 }
 
 // All of a line but what is a comment beyond doubt.

@@ -4,9 +4,9 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include "harness/process/durable_file.h"
+#include "harness/process/whole_file.h"
 #include "harness/replay/refinement.h"
 #include "harness/simulation/libraries.h"
 
@@ -63,13 +63,11 @@ std::expected<void, std::string> write_trace(const sim::Trace& trace, const std:
 }
 
 std::expected<sim::Trace, std::string> read_trace(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return std::unexpected("cannot read the trace '" + path + "': " + std::strerror(errno));
-  std::stringstream content;
-  content << file.rdbuf();
-  const std::string bytes = std::move(content).str();
-  if (bytes.size() > kTraceFileBytesMax) return std::unexpected("'" + path + "' is larger than any trace");
-  auto trace = sim::decode_trace(std::as_bytes(std::span(bytes.data(), bytes.size())));
+  const auto bytes = read_whole_file(path, kTraceFileBytesMax);
+  if (!bytes && bytes.error() == std::errc::file_too_large)
+    return std::unexpected("'" + path + "' is larger than any trace");
+  if (!bytes) return std::unexpected("cannot read the trace '" + path + "': " + bytes.error().message());
+  auto trace = sim::decode_trace(std::as_bytes(std::span(*bytes)));
   if (!trace) return std::unexpected("'" + path + "' is no intact trace: " + trace.error());
   return trace;
 }
