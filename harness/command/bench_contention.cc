@@ -28,7 +28,7 @@ struct ContentionFlags : ClusterFlags {
     check_size();
     check_bounds("--clients", clients, 1, 1000);
     if (keys < 1) misuse("--keys must be at least 1");
-    if (write_percent + read_percent > 100 || write_percent > 100)
+    if (std::uint64_t{write_percent} + read_percent > 100)
       misuse("--write-locks and --read-locks are percents: together at most 100");
     check_bounds("--think-time", think_ms, 0, 60'000);
     check_bounds("--seconds", seconds, 0.1, 3600);

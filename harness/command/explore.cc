@@ -217,7 +217,7 @@ Exit ExploreCommand::run() const {
   if (const auto good = bounds.check(); !good) misuse(good.error());
   if (memory == 0 || memory > 4096) misuse("--memory is 1 to 4096 GiB");
   if (states == 0) misuse("--states must be above 0");
-  if (minutes <= 0) misuse("--minutes must be above 0");
+  if (!(minutes > 0)) misuse("--minutes must be above 0");
   // Most searches write nothing, and may run where they could not.
   if (trace != kCounterexample) demand_room_for(OutputKind::trace, trace);
   count_interruptions();

@@ -244,6 +244,7 @@ class Bench(unittest.TestCase):
                                 (("append", "--rate", "-1"), "--rate"),
                                 (("overload", "--times", "0"), "--times"),
                                 (("contention", "--write-locks", "60", "--read-locks", "50"), "--write-locks"),
+                                (("contention", "--read-locks", "4294967295"), "--read-locks"),
                                 (("recovery", "--log-mib", "0"), "--log-mib"),
                                 (("catch-up", "--load", "2"), "--load"),
                                 (("catch-up", "--history", "1"), "--history"),

@@ -167,6 +167,7 @@ class Campaigns(Contract):
         self.assertTrue(1000 <= found["states"] < 100_000, found["states"])
         self.assertIn("not exhausted (enough states", found["claim"])
         self.refused(USAGE, ["--states"], "explore", "--states", 0)
+        self.refused(USAGE, ["--minutes"], "explore", "--minutes", "nan")
 
     CALM = ("sim", "--setting", "calm", "--workload", "log")
 
