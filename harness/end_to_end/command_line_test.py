@@ -171,6 +171,16 @@ class Campaigns(Contract):
 
     CALM = ("sim", "--setting", "calm", "--workload", "log")
 
+    def test_no_file_takes_the_place_of_a_closed_stream(self):
+        """Under `2>&-` the campaign's file was descriptor 2, where failing seeds are told."""
+        file = self.directory / "campaign"
+        campaign = child(["sh", "-c", 'exec "$@" 2>&-', "sh", REEL, *self.CALM, "--minutes", 60, "--jobs", 1, "--file", file])
+        self.addCleanup(lambda: (campaign.kill(), campaign.communicate()))
+        while not file.exists():
+            self.assertIsNone(campaign.poll())
+            time.sleep(0.01)
+        self.assertEqual(os.readlink(f"/proc/{campaign.pid}/fd/2"), "/dev/null")
+
     def test_what_is_refused_loses_nothing(self):
         """Somebody's XML, the report of a finished campaign, or a trace on a full disk could be gone."""
         mine, report, trace = (self.directory / name for name in ("pom.xml", "report.xml", "run.trace"))
