@@ -4,6 +4,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -134,11 +136,22 @@ std::vector<NodeConfig> configs_of(const UpFlags& flags) {
   return configs;
 }
 
+// As one word of a shell.
+std::string shell_word(const std::string& path) {
+  const auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) != 0 || std::string_view("/._-").contains(static_cast<char>(c));
+  };
+  if (std::ranges::all_of(path, is_plain)) return path;
+  std::string word = "'";
+  for (const char c : path) word += c == '\'' ? "'\\''" : std::string(1, c);
+  return word + "'";
+}
+
 void greet(const UpFlags& flags, const std::vector<NodeConfig>& configs) {
   std::string connect;
   for (const NodeConfig& config : configs) connect += (connect.empty() ? "" : ",") + config.listen;
   fmt::print("a cluster of {} in {}, Ctrl-C stops it\n\n", configs.size(), flags.dir);
-  fmt::print("  export REEL_TOKEN_FILE={}\n", configs.front().token_file);
+  fmt::print("  export REEL_TOKEN_FILE={}\n", shell_word(configs.front().token_file));
   fmt::print("  echo hello | reel append --connect {}\n", connect);
   fmt::print("  reel feed --connect {}\n  reel status --connect {}\n\n", connect, connect);
   std::fflush(stdout);
