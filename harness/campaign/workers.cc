@@ -119,12 +119,9 @@ Workers::~Workers() {
 }
 
 Workers::Worker Workers::start() {
-  int orders[2];
-  int reports[2];
-  REEL_CHECK(pipe(orders) == 0 && pipe(reports) == 0);
-  std::fflush(nullptr);
-  const pid_t process = fork();
-  REEL_CHECK(process >= 0);
+  const auto orders = make_pipe();
+  const auto reports = make_pipe();
+  const pid_t process = fork_child();
   if (process == 0) {
     close(orders[1]);
     close(reports[0]);

@@ -6,10 +6,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
+#include <csignal>
 #include <cstdio>
 #include <cstring>
 #include <exception>
 #include <memory>
+#include <new>
 #include <string_view>
 
 namespace reel::harness {
@@ -105,6 +107,7 @@ void add_bench_node(CLI::App& bench, Run& run, const std::string& name,
 
 int run_command_line(CLI::App& app, Run& run, int argc, char** argv) {
   occupy_closed_streams();
+  std::signal(SIGCHLD, SIG_DFL);  // where it is inherited as ignored, every child seems to have ended well
   check_numbers(app);
   try {
     app.parse(argc, argv);
@@ -127,6 +130,9 @@ int run_command_line(CLI::App& app, Run& run, int argc, char** argv) {
   } catch (const CommandError& error) {
     std::fprintf(stderr, "reel: %s\n", error.text.c_str());
     return static_cast<int>(error.code);
+  } catch (const std::bad_alloc&) {
+    std::fputs("reel: the system gives no more memory\n", stderr);
+    return static_cast<int>(Exit::finding);
   } catch (const std::exception& error) {
     const char* what = std::ferror(stdout) != 0 ? "writing the output failed" : "unexpected";
     std::fprintf(stderr, "reel: %s: %s\n", what, error.what());

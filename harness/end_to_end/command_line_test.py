@@ -132,15 +132,16 @@ class Words(Contract):
         self.check_refusal(done.returncode, done.stderr, FINDING, "writing the output failed", "trace view")
 
     def test_a_path_in_any_language(self):
-        """Whoever lives in /home/jörg could not even begin."""
-        directory = self.directory / 'jörg "\\" 見'
+        """Whoever lives in /home/jörg could not even begin, or not paste the line that names the token."""
+        directory = self.directory / 'jörg\'s "\\" $見'
         cluster = child([REEL, "up", "--nodes", 1, "--dir", directory], stdout=subprocess.PIPE)
         try:
             for line in cluster.stdout:
-                if b"reel append" in line:
+                if b"export" in line:
                     break
             else:
                 self.fail(cluster.stderr.read())
+            subprocess.run(["sh", "-c", line + b'test -s "$REEL_TOKEN_FILE"'], check=True)
         finally:
             cluster.terminate()
             cluster.communicate(timeout=60)
@@ -180,6 +181,21 @@ class Campaigns(Contract):
             self.assertIsNone(campaign.poll())
             time.sleep(0.01)
         self.assertEqual(os.readlink(f"/proc/{campaign.pid}/fd/2"), "/dev/null")
+
+    def test_what_it_inherits_from_its_parent(self):
+        """Too few descriptors were a failed assertion, or futures that never ran; with SIGCHLD ignored a run without an
+        end had "ended with status 0"."""
+        def run(setting, *arguments):
+            return subprocess.run(["bash", "-c", f'{setting}; exec "$@"', "bash", REEL, *map(str, arguments)],
+                                  capture_output=True, text=True, timeout=600, check=False)
+        few = run("ulimit -n 16", *self.CALM, "--jobs", 16)
+        self.assertEqual((few.returncode, few.stderr.count("\n")), (FINDING, 1), few.stderr)
+        self.assertIn("fewer --jobs", few.stderr)
+        self.succeeds(*self.CALM, "--seed", 1, "--trace", trace := self.directory / "run.trace")
+        futures = ("replay", trace, "--fork", 16, "--at", 100, "--jobs", 16)
+        self.assertEqual(run("ulimit -n 16", *futures).stdout, self.succeeds(*futures).decode())
+        endless = run("trap '' CHLD", "sim", "--seeds", "1..1", "--scale", 1000, "--cpu-seconds", 1)
+        self.assertIn("did not end within 1 s", endless.stdout)
 
     def test_what_is_refused_loses_nothing(self):
         """Somebody's XML, the report of a finished campaign, or a trace on a full disk could be gone."""

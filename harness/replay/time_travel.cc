@@ -314,10 +314,15 @@ class Forker {
     Futures futures = past(simulation, narrator);
     std::vector<std::optional<std::string>> said(count_);  // at its end; empty: it passes
     std::vector<Future> running;
+    std::size_t jobs = jobs_;
     for (std::uint32_t next = 0; next < count_ || !running.empty();) {
-      if (next < count_ && running.size() < jobs_) {
+      if (next < count_ && running.size() < jobs) {
         Future future;
         if (start(simulation, next, future)) return std::nullopt;
+        if (future.process <= 0 && !running.empty()) {
+          jobs = running.size();  // the system gives no more at once
+          continue;
+        }
         if (future.process > 0) running.push_back(future);
         ++next;
         continue;

@@ -250,16 +250,13 @@ struct Child {
 };
 
 Child start(const Trial& trial, const TrialLimits& limits, bool wants_draws) {
-  int ends[2];
-  REEL_CHECK(pipe(ends) == 0);
-  std::fflush(nullptr);
+  const auto ends = make_pipe();
   Child child;
   void* const memory = mmap(nullptr, sizeof(Shared), PROT_READ | PROT_WRITE,
                             MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   REEL_CHECK(memory != MAP_FAILED);
   child.shared = static_cast<Shared*>(memory);  // zeros
-  child.process = fork();
-  REEL_CHECK(child.process >= 0);
+  child.process = fork_child();
   if (child.process > 0) {
     close(ends[1]);
     child.pipe = ends[0];
