@@ -87,7 +87,7 @@ Value one_of(const std::string& flag, const std::string& given, Value otherwise,
 std::string CheckCommand::read_text() const {
   auto content = read_whole_input(path, kHistoryGibMax << 30);
   if (!content && content.error() == std::errc::file_too_large) {
-    misuse(fmt::format("the history '{}' is larger than {} GiB: split it by its keys", shown(path),
+    misuse(fmt::format("the history '{}' is larger than {} GiB: record a shorter one", shown(path),
                        kHistoryGibMax));
   }
   if (!content) misuse("cannot read the history '" + shown(path) + "': " + content.error().message());
