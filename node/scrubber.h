@@ -8,8 +8,8 @@
 //
 // A round reads of each group what was there when it came to that group, so it ends however fast they grow.
 //
-// Cost: bytes_per_second of reads, piece_bytes at once; a read of bodies counts as a sixteenth of a piece at least, and a file whose
-// index has to be read first as a whole one.
+// Cost: bytes_per_second of reads, piece_bytes at once; a read of bodies counts as a sixteenth of a piece at least; a file whose
+// index has to be read first, and each read of the inspector, as a whole one.
 #pragma once
 
 #include <memory>

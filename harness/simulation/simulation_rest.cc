@@ -15,10 +15,16 @@ constexpr io::Duration kRestLook = io::milliseconds(500);
 constexpr io::Duration kDropInCoreMax = io::seconds(20);
 constexpr io::Duration kPowerReturns = io::milliseconds(10);
 
-// A scrubber takes the time of a piece for each file, however small (node/scrubber.h), and has up to two rounds to end.
-io::Duration time_to_open(std::size_t files, const node::ScrubberOptions& scrubber) {
+// A scrubber takes the time of a piece for each file, however small, and of whole pieces for the identities of a journal file
+// (node/scrubber.h). It has up to two rounds to end.
+io::Duration time_for_files(const sim::Disk& disk, const node::NodeOptions& options) {
+  const std::uint64_t piece = options.scrubber.piece_bytes;
+  const std::uint64_t of_identities = (options.journal.geometry().body_begin() + piece - 1) / piece;
+  std::uint64_t pieces = 0;
+  for (const io::FileEntry& file : disk.files())
+    pieces += 1 + (journal::sequence_of(file.name) != 0 ? of_identities : 0);
   return io::milliseconds(
-      static_cast<std::int64_t>(2 * files * scrubber.piece_bytes * 1000 / scrubber.bytes_per_second));
+      static_cast<std::int64_t>(2 * pieces * piece * 1000 / options.scrubber.bytes_per_second));
 }
 
 // What it has found in this life, and the scrubber of the last one should have. That leaves out journal files behind the one in use:
@@ -171,12 +177,10 @@ bool Simulation::settles_again() {
 // False: the run is over, or waits for an operator.
 bool Simulation::come_to_rest(const Unrest& also) {
   rest_watch_.emplace(journal_bytes_kept_, shape_.rare_seed != 0);
-  io::Duration opening;
-  for (const NodeId id : core_) {
-    const std::size_t files = world().disk(id).files().size();
-    opening = std::max(opening, time_to_open(files, cluster_->options(id).scrubber));
-  }
-  const io::Instant end = world().time() + kRestMax * options_.scale + opening;
+  io::Duration for_files;
+  for (const NodeId id : core_)
+    for_files = std::max(for_files, time_for_files(world().disk(id), cluster_->options(id)));
+  const io::Instant end = world().time() + kRestMax * options_.scale + for_files;
   while (true) {
     if (!settles_again()) return false;
     std::optional<std::string> unrest = also ? also() : std::nullopt;
