@@ -6,10 +6,10 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <vector>
 
 #include "harness/bench/process.h"
+#include "harness/process/child_process.h"
 #include "harness/replay/recording.h"
 #include "harness/simulation/simulation.h"
 #include "io/ports/assert.h"
@@ -28,9 +28,7 @@ double cpu_seconds_of(Work&& work) {
 }
 
 double peak_mib_of(const SimulationOptions& options) {
-  std::fflush(nullptr);
-  const pid_t child = fork();
-  REEL_CHECK(child >= 0);
+  const pid_t child = fork_child();
   if (child == 0) {
     (void)Simulation(options).run();
     _exit(0);
