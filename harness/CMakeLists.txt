@@ -51,7 +51,7 @@ add_library(reel_campaign STATIC campaign/campaign.cc campaign/campaign_file.cc 
                                  ${source_digest})
 target_link_libraries(reel_campaign PUBLIC reel_simulation PRIVATE fmt::fmt nlohmann_json::nlohmann_json Threads::Threads)
 add_library(reel_refusal STATIC process/durable_file.cc process/interruption.cc process/progress.cc process/real_files.cc
-            process/refusal.cc process/whole_file.cc)
+            process/refusal.cc process/streams.cc process/whole_file.cc)
 target_link_libraries(reel_refusal PUBLIC reel_ports)
 add_library(reel_simulation_commands STATIC command/command.cc command/explore.cc command/shrink.cc command/sim.cc
                                             command/simulation_flags.cc command/trace.cc command/output_file.cc

@@ -15,6 +15,7 @@
 #include "harness/campaign/determinism.h"
 #include "harness/process/child_process.h"
 #include "harness/process/last_words.h"
+#include "harness/process/streams.h"
 #include "harness/replay/recording.h"
 #include "io/ports/assert.h"
 
@@ -70,10 +71,9 @@ Job job_of(const std::string& order) {
   std::string bytes;
   char buffer[4096];
   while (true) {
-    const ssize_t got = read(orders, buffer, sizeof buffer);
-    if (got < 0 && errno == EINTR) continue;
-    if (got <= 0) _exit(0);
-    bytes.append(buffer, static_cast<std::size_t>(got));
+    const std::size_t got = read_some(orders, buffer).value_or(0);
+    if (got == 0) _exit(0);
+    bytes.append(buffer, got);
     for (std::size_t end = bytes.find('\n'); end != std::string::npos; end = bytes.find('\n')) {
       limit_cpu(limits.cpu_seconds_max);  // of a recording
       plays = 0;

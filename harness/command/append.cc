@@ -2,7 +2,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <condition_variable>
 #include <cstring>
@@ -18,6 +17,7 @@
 #include "harness/command/session_text.h"
 #include "harness/process/progress.h"
 #include "harness/process/random_bits.h"
+#include "harness/process/streams.h"
 #include "harness/real/insistent_call.h"
 #include "io/wire/codec.h"
 #include "node/client/driver.h"
@@ -81,13 +81,10 @@ class InputReader {
         ++state->ahead;
       }
       std::string bytes(kBlockBytes, '\0');
-      ssize_t got = 0;
-      do {
-        got = read(STDIN_FILENO, bytes.data(), bytes.size());
-      } while (got < 0 && errno == EINTR);
-      const int error = got < 0 ? errno : 0;
-      bytes.resize(got > 0 ? static_cast<std::size_t>(got) : 0);
-      const bool end = got <= 0;
+      const auto got = read_some(STDIN_FILENO, bytes);
+      const int error = got ? 0 : got.error().value();
+      bytes.resize(got.value_or(0));
+      const bool end = bytes.empty();
       mailbox->post(
           [block, end, error, moved = std::move(bytes)]() mutable { block(std::move(moved), end, error); });
       if (end) return;

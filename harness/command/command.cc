@@ -1,6 +1,5 @@
 #include "harness/command/command.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,17 +13,10 @@
 #include <new>
 #include <string_view>
 
+#include "harness/process/streams.h"
+
 namespace reel::harness {
 namespace {
-
-// A file that is opened later would get the number of a stream that was closed, and what is printed. Using such a stream still fails.
-void occupy_closed_streams() {
-  for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
-    if (::fcntl(stream, F_GETFD) >= 0) continue;
-    static_cast<void>(
-        ::open("/dev/null", stream == STDIN_FILENO ? O_WRONLY : O_RDONLY));  // the lowest that is free
-  }
-}
 
 // CLI11 takes "-1" and what is too large for the largest number.
 void check_numbers(CLI::App& app) {
@@ -106,7 +98,7 @@ void add_bench_node(CLI::App& bench, Run& run, const std::string& name,
 }
 
 int run_command_line(CLI::App& app, Run& run, int argc, char** argv) {
-  occupy_closed_streams();
+  prepare_standard_streams();
   std::signal(SIGCHLD, SIG_DFL);  // where it is inherited as ignored, every child seems to have ended well
   check_numbers(app);
   try {

@@ -3,11 +3,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <nlohmann/json.hpp>
 
 #include "harness/command/session_text.h"
+#include "harness/process/streams.h"
 #include "io/ports/hex.h"
 
 namespace reel::harness {
@@ -69,18 +68,10 @@ void FeedOutput::add(const log::Transaction& transaction, std::optional<std::uin
 }
 
 bool FeedOutput::write_out() {
-  std::size_t at = 0;
-  while (!broken_ && at < text_.size()) {
-    const ssize_t wrote = write(STDOUT_FILENO, text_.data() + at, text_.size() - at);
-    if (wrote < 0 && errno == EINTR) continue;
-    if (wrote < 0) {
-      broken_ = true;
-      if (errno != EPIPE) {
-        error_ = std::string("writing the output failed (") + std::strerror(errno) + "): make room";
-      }
-      break;
-    }
-    at += static_cast<std::size_t>(wrote);
+  if (const std::error_code error = broken_ ? std::error_code() : write_all(STDOUT_FILENO, text_)) {
+    broken_ = true;
+    if (error != std::errc::broken_pipe)
+      error_ = "writing the output failed (" + error.message() + "): make room";
   }
   text_.clear();
   return !broken_;

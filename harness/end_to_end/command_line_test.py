@@ -5,6 +5,7 @@ Runs the real program on real directories: command_line_test.py --reel PROGRAM [
 """
 
 import contextlib
+import fcntl
 import hashlib
 import json
 import os
@@ -596,6 +597,30 @@ class Clients(Contract):
         self.refused(FINDING, ["Unauthorized"], "append", *flags, input=b"b\n")
         self.refused(FINDING, ["Unauthorized", "nothing was sent"], "submit", "-", *flags, input=b'{"data": "b"}')
         self.assertEqual(cluster.read(), [b"a"])
+
+    def test_streams_that_somebody_has_made_non_blocking(self):
+        """As ssh and Node.js do. Input that came late, or output that was read late, ended the command."""
+        connect = self.cluster(nodes=1).connect()
+
+        def late(given, *arguments):
+            (source, fed), (drained, sink) = os.pipe(), os.pipe()
+            fcntl.fcntl(sink, fcntl.F_SETPIPE_SZ, 4096)
+            for end in (source, sink):
+                os.set_blocking(end, False)
+            with child([REEL, *arguments, *connect], stdin=source, stdout=sink, stderr=sink) as process:
+                os.close(sink)
+                with open(fed, "wb") as feed, open(drained, "rb") as drain, open(source, "rb"):
+                    time.sleep(0.5)
+                    feed.write(given)
+                    feed.close()
+                    time.sleep(0.5)
+                    said = drain.read()
+            self.assertEqual(process.returncode, 0, said[-300:])
+            return said
+        lines = b"".join(b"line %d\n" % number for number in range(1000))
+        late(lines, "append")
+        self.assertEqual(late(b"", "feed"), lines)
+        self.assertEqual(late(b'{"data": "a"}\n' * 1000, "submit", "-", "--json").count(b'"outcome":"committed"'), 1000)
 
     def test_a_token_that_one_node_does_not_know_yet(self):
         """Nodes learn of a token one by one; nobody could start with it before the last has."""

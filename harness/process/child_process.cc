@@ -9,6 +9,7 @@
 #include <string>
 
 #include "harness/process/refusal.h"
+#include "harness/process/streams.h"
 
 namespace reel::harness {
 namespace {
@@ -41,12 +42,7 @@ int wait_for_end(pid_t child) {
 }
 
 void write_or_end(int descriptor, std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = write(descriptor, bytes.data(), bytes.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written <= 0) _exit(1);
-    bytes.remove_prefix(static_cast<std::size_t>(written));
-  }
+  if (write_all(descriptor, bytes)) _exit(1);
 }
 
 }  // namespace reel::harness

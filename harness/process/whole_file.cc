@@ -7,6 +7,8 @@
 #include <cerrno>
 #include <vector>
 
+#include "harness/process/streams.h"
+
 namespace reel::harness {
 namespace {
 
@@ -24,13 +26,11 @@ std::expected<std::string, std::error_code> read_rest(int descriptor, std::size_
     content.reserve(bytes);
   }
   for (std::vector<char> block(kBlockBytes);;) {
-    const ssize_t got = ::read(descriptor, block.data(), block.size());
-    if (got == 0) return content;
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return failure(errno);
-    const auto bytes = static_cast<std::size_t>(got);
-    if (bytes > bytes_max - content.size()) return failure(EFBIG);
-    content.append(block.data(), bytes);
+    const auto got = read_some(descriptor, block);
+    if (!got) return std::unexpected(got.error());
+    if (*got == 0) return content;
+    if (*got > bytes_max - content.size()) return failure(EFBIG);
+    content.append(block.data(), *got);
   }
 }
 

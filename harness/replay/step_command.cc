@@ -3,9 +3,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstdio>
 #include <sstream>
+
+#include "harness/process/streams.h"
 
 namespace reel::harness {
 namespace {
@@ -18,9 +19,7 @@ bool read_line(int in, std::string& line) {
   std::fflush(stdout);
   while (line.size() < kCommandMax) {
     char c = 0;
-    const ssize_t got = read(in, &c, 1);
-    if (got < 0 && errno == EINTR) continue;
-    if (got <= 0) return !line.empty();
+    if (read_some(in, {&c, 1}).value_or(0) == 0) return !line.empty();
     if (c == '\n') return true;
     line += c;
   }

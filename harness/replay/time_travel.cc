@@ -366,14 +366,8 @@ class Forker {
   }
 
   [[noreturn]] void tell(Simulation& simulation) const {
-    std::string signature;
     if (const auto& failure = simulation.world().failure())
-      signature = signature_of({failure->oracle, failure->signature, failure->text});
-    for (std::size_t at = 0; at < signature.size();) {
-      const ssize_t written = write(tells_to_, signature.data() + at, signature.size() - at);
-      if (written <= 0) break;
-      at += static_cast<std::size_t>(written);
-    }
+      write_or_end(tells_to_, signature_of({failure->oracle, failure->signature, failure->text}));
     _exit(0);
   }
 
