@@ -6,6 +6,7 @@
 #include <cstring>
 #include <functional>
 
+#include "io/real/few_descriptors_for_tests.h"
 #include "io/real/rpc_fixture_for_tests.h"
 #include "io/wire/samples_for_tests.h"
 
@@ -133,6 +134,17 @@ TEST_F(Hostile, ACrowdOfStrangersDoesNotMakeOneTurn) {
   };
   ring().wait(loop.wait_scope());
   EXPECT_LT(most, crowd.size());
+}
+
+TEST_F(Hostile, ThePortHearsAgainWhenThereAreDescriptors) {
+  // The first accept that failed was tried again, the second was not: the node never took another connection.
+  serve(server_options(NodeId(1)));
+  const kj::AutoCloseFd caller = plain_socket(port_);
+  {
+    const FewDescriptors none(0);
+    ASSERT_TRUE(until([&] { return notices.size() >= 2; }));
+  }
+  EXPECT_TRUE(until([&] { return transport.counters().accepted == 1; }));
 }
 
 TEST_F(Hostile, AClientThatReadsNothingLosesItsConnection) {

@@ -110,7 +110,9 @@ void RpcServer::listen(kj::Own<kj::ConnectionReceiver> receiver) {
 }
 
 kj::Promise<void> RpcServer::accept_next(kj::ConnectionReceiver& receiver) {
-  return receiver.accept().then(
+  // If accept(2) fails at once, KJ throws at once.
+  auto accepted = kj::evalNow([&] { return receiver.accept(); });
+  return accepted.then(
       [this, &receiver](kj::Own<kj::AsyncIoStream>&& stream) {
         transport_.note_activity();
         limit_silence(*stream);
