@@ -6,7 +6,9 @@
 #include <future>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -308,6 +310,12 @@ Transaction told_to(Transaction transaction, const std::shared_ptr<Pending::Stat
   return transaction;
 }
 
+std::unexpected<Error> cannot_begin(const std::string& why) {
+  return std::unexpected(
+      Error{Error::Code::unreachable,
+            "the system gives the client no thread or descriptor (" + why + "): raise its limit"});
+}
+
 }  // namespace
 
 class Client::Inside {
@@ -321,7 +329,11 @@ class Client::Inside {
   std::expected<void, Error> connect() {
     std::promise<std::expected<void, Error>> ready;
     auto connected = ready.get_future();
-    thread_ = std::thread([this, told = std::move(ready)]() mutable { run(std::move(told)); });
+    try {
+      thread_ = std::thread([this, told = std::move(ready)]() mutable { run(std::move(told)); });
+    } catch (const std::system_error& error) {
+      return cannot_begin(error.what());
+    }
     return connected.get();
   }
 
@@ -390,7 +402,10 @@ class Client::Inside {
 
 void Client::Inside::run(std::promise<std::expected<void, Error>> ready) {
   const std::shared_ptr<void> leaves_last(nullptr, [link = link_](void*) { link->leave_home(); });
-  real::Loop loop;
+  std::optional<real::Loop> made;
+  KJ_IF_MAYBE (exception, kj::runCatchingExceptions([&] { made.emplace(); }))
+    return ready.set_value(cannot_begin(exception->getDescription().cStr()));
+  real::Loop& loop = *made;
   auto connected =
       AsyncClient::connect(loop.io().provider->getNetwork(), loop.io().provider->getTimer(), options_)
           .wait(loop.wait_scope());

@@ -19,6 +19,7 @@
 #include "harness/real/insistent_call.h"
 #include "harness/real/real_node.h"
 #include "io/real/disk_test_world.h"
+#include "io/real/few_descriptors_for_tests.h"
 #include "reel/async_client.h"
 
 namespace reel {
@@ -599,6 +600,20 @@ TEST(BlockingClient, RefusesToConnectWithASentence) {
   options.patience = milliseconds(300);
   EXPECT_EQ(problem(options).code, Error::Code::unreachable);
   EXPECT_NE(problem(options).text.find("127.0.0.1:1"), std::string::npos);
+}
+
+// A service that had no descriptor left was ended by the library.
+TEST(BlockingClient, RefusesToConnectWithoutDescriptors) {
+  constexpr int kOfALoop = 4;
+  for (int left = 0; left < 2 * kOfALoop; ++left) {
+    const real::FewDescriptors few(left);
+    const Error error =
+        Client::connect({.addresses = {"127.0.0.1:1"}, .token = "secret", .patience = milliseconds(1)})
+            .error();
+    EXPECT_EQ(error.code, Error::Code::unreachable) << error.text;
+    EXPECT_TRUE(error.text.contains(left < kOfALoop ? "Too many open files" : "127.0.0.1:1")) << error.text;
+    EXPECT_FALSE(error.text.contains('\n')) << error.text;
+  }
 }
 
 // Promises that nobody keeps must not take their submissions with them, nor one that waits for room wait for ever.

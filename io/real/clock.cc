@@ -1,5 +1,6 @@
 #include "io/real/clock.h"
 
+#include <kj/debug.h>
 #include <sys/timerfd.h>
 #include <sys/timex.h>
 #include <unistd.h>
@@ -34,9 +35,8 @@ io::Duration kernel_wall_error() {
 io::Instant monotonic_now() { return {read_ns(CLOCK_BOOTTIME)}; }
 io::WallTime wall_now() { return {read_ns(CLOCK_REALTIME)}; }
 
-RealClock::RealClock(Loop& loop)
-    : loop_(loop), timer_(timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC)) {
-  REEL_CHECK(timer_ >= 0);
+RealClock::RealClock(Loop& loop) : loop_(loop) {
+  KJ_SYSCALL(timer_ = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC));
   watch_ = loop_.watch(timer_, [this] { on_timer(); });
   loop_.add_flusher(FlushPhase::clock, *this);
 }

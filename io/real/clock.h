@@ -23,6 +23,7 @@ class RealClock final : public io::Clock, private Flusher {
   // What the wall clock may be off by where nothing disciplines it: the kernel's own limit of a phase error.
   static constexpr io::Duration kUnsynchronisedError = io::seconds(16);
 
+  // Throws kj::Exception if the system has no descriptor for it.
   explicit RealClock(Loop& loop);
   ~RealClock() noexcept override;
   // on_wake() goes to this host; nullptr silences the clock.

@@ -1,5 +1,6 @@
 #include "io/real/event_loop.h"
 
+#include <kj/debug.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -53,7 +54,7 @@ constexpr int kRoundsToSettle = 32;
 
 // ---- Mailbox
 
-Mailbox::Mailbox() : event_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) { REEL_CHECK(event_ >= 0); }
+Mailbox::Mailbox() { KJ_SYSCALL(event_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)); }
 
 Mailbox::~Mailbox() { ::close(event_); }
 

@@ -84,6 +84,7 @@ struct LoopOptions {
 
 class Loop final : private kj::TaskSet::ErrorHandler {
  public:
+  // Throws kj::Exception if the system has no descriptors for it.
   explicit Loop(const LoopOptions& options = {});
   ~Loop() noexcept;
   Loop(const Loop&) = delete;

@@ -24,7 +24,7 @@ namespace reel {
 
 struct Error {
   enum class Code : std::uint8_t {
-    unreachable,        // nobody answers, or not in time
+    unreachable,        // nobody answers, or not in time; or this process has no means to ask
     unauthorized,       // the cluster does not know this token, or it has not the rights
     no_such_partition,  // the cluster has none with this number
     not_mounted,        // by this client; or it is no member of this reader group
