@@ -1,5 +1,7 @@
 #include "harness/backup/reader.h"
 
+#include <algorithm>
+
 #include "node/log/foreign_entry.h"
 
 namespace reel::harness {
@@ -60,7 +62,7 @@ std::expected<std::optional<log::Base>, std::string> base_of(const BackupDirecto
 }
 
 BackupReader::BackupReader(const BackupDirectory& backup, GroupId group, TxnId from)
-    : source_(backup.files), from_(from), begun_(from == TxnId()) {
+    : findings_(backup.findings), source_(backup.files), from_(from), begun_(from == TxnId()) {
   const auto it = backup.segments.find(group);
   if (it == backup.segments.end()) return;
   files_ = &it->second;
@@ -74,8 +76,12 @@ BackupReader::BackupReader(const BackupDirectory& backup, GroupId group, TxnId f
 std::expected<void, std::string> BackupReader::read_block() {
   const SealedFile& file = (*files_)[file_];
   if (block_ >= file.blocks.size()) {
-    return std::unexpected(text_of(file.seal.summary.name()) +
-                           " is damaged: see `reel admin backup --verify`");
+    const std::string name = text_of(file.seal.summary.name());
+    const bool is_unread = std::ranges::any_of(findings_, [&name](const SealedFinding& finding) {
+      return finding.file == name && finding.is_unread;
+    });
+    return std::unexpected(name + (is_unread ? " cannot be read" : " is damaged") +
+                           ": see `reel admin backup --verify`");
   }
   auto block = source_.read(file, block_);
   if (!block) {

@@ -32,6 +32,7 @@ class BackupReader {
  private:
   [[nodiscard]] std::expected<void, std::string> read_block();
 
+  const std::vector<SealedFinding>& findings_;
   const std::vector<SealedFile>* files_ = nullptr;  // nullptr: there are none
   SegmentReader source_;
   std::size_t file_ = 0;

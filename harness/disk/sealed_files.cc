@@ -75,7 +75,9 @@ class Inspection {
     SealedFile sealed{first ? *first : *last, {}};
     sealed.seal.offset = 0;
     sealed.seal_is_damaged = !being_sealed && (!first || !last);
-    if (sealed.seal_is_damaged) add("one of its two seals is damaged", std::nullopt, Index(), Index());
+    if (sealed.seal_is_damaged)
+      add(is_unread_ ? "one of its two seals cannot be read" : "one of its two seals is damaged",
+          std::nullopt, Index(), Index());
     read_blocks(file, sealed);
     found_.files.push_back(std::move(sealed));
   }
@@ -140,17 +142,18 @@ class Inspection {
     found_.bytes += seal.index_bytes();
     auto index =
         bytes ? segments::decode_index(seal, bytes->span()) : std::unexpected(segments::DecodeError::damaged);
+    const char* const verdict = bytes ? "its index is damaged" : "its index cannot be read";
     if (!index) {
       sealed.index_is_damaged = true;
       if (auto told = index_by_blocks(file, seal)) {
-        add("its index is damaged", std::nullopt, Index(), Index());
+        add(verdict, std::nullopt, Index(), Index());
         index = std::move(*told);
       }
     }
     if (!index) {
       const bool segment = summary.kind == FileKind::segment;
-      return add(bytes ? "its index is damaged" : "its index cannot be read", std::nullopt,
-                 segment ? summary.begin.entry.index + 1 : summary.end.entry.index, summary.end.entry.index);
+      return add(verdict, std::nullopt, segment ? summary.begin.entry.index + 1 : summary.end.entry.index,
+                 summary.end.entry.index);
     }
     sealed.blocks = std::move(*index);
     Index before = summary.begin.entry.index;

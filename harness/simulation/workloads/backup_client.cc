@@ -99,6 +99,11 @@ class BackupClient final : public BlockingCalls {
     });
   }
 
+  static bool tells_of_a_file_that_fails(const std::string& refusal) {
+    return refusal.contains("cannot be read") ||
+           refusal.contains(make_error_code(std::errc::io_error).message());
+  }
+
   // False: it was killed, or has refused.
   bool command(const std::function<void()>& body) {
     const io::Instant begun = now().monotonic;
@@ -120,7 +125,9 @@ class BackupClient final : public BlockingCalls {
     cancel_all();
     ++commands_failed_;
     const std::optional<GroupId> copied = std::exchange(copying_, std::nullopt);
-    const bool was_struck = store().after_command();
+    // Whoever is told of something else looks in the wrong place. One that was killed tells nothing.
+    const bool was_struck =
+        store().after_command() && (refusal.empty() || tells_of_a_file_that_fails(refusal));
     // Whoever obeys would lose what is sound.
     if (!store().watch().is_damaged() && refusal.contains(": remove "))
       oracles_.complain("client-refused", "an operator is told to remove a sound file; " + refusal);

@@ -4,8 +4,8 @@
 //
 // Others write to the last two partitions. Each generation lies two below the one before, so the last has the cluster's own.
 // Whatever a fault interrupts is begun again, as one would with the commands. A refusal needs a reason (oracle `client-refused`):
-// a fault, a cluster that was waited for in vain, damage that nobody has seen to, retention, or a revoked token; and what it advises
-// must help. A command whose token is refused ends at once (`conduct`).
+// a fault that it tells of, a cluster that was waited for in vain, damage that nobody has seen to, retention, or a revoked token; and
+// what it advises must help. A command whose token is refused ends at once (`conduct`).
 // A partition with a state machine must refuse a log without its beginning, and stay empty.
 #pragma once
 
