@@ -4,6 +4,7 @@
 #include "harness/command/command.h"
 #include "harness/command/connect_flags.h"
 #include "harness/command/feed_output.h"
+#include "harness/process/blocking_calls.h"
 #include "harness/process/random_bits.h"
 #include "io/wire/codec.h"
 #include "node/client/client.h"
@@ -45,10 +46,8 @@ Exit lookup(const LookupFlags& flags) {
   loop.on_stop_signal([&](int) { loop.stop(); });
   RealClient client(loop, flags.connect);
   const Found found = found_by(loop, client, flags);
-  if (!found && found.error().code == ErrorCode::deadline_exceeded) {
-    refuse("no answer for " + std::to_string(flags.patience_s) +
-           " s: see `reel status`; is a majority of the nodes up?");
-  }
+  if (!found && found.error().code == ErrorCode::deadline_exceeded)
+    BlockingCalls::refuse_silence("transaction " + std::to_string(flags.id), io::seconds(flags.patience_s));
   if (!found)
     refuse(std::string("the cluster refused (") + name_of(found.error().code) + "): " + found.error().text);
   if (!*found) refuse("there is no transaction " + std::to_string(flags.id) + " yet");
