@@ -15,6 +15,7 @@
 #include "harness/campaign/determinism.h"
 #include "harness/process/child_process.h"
 #include "harness/process/last_words.h"
+#include "harness/process/progress.h"
 #include "harness/process/streams.h"
 #include "harness/replay/recording.h"
 #include "io/ports/assert.h"
@@ -171,8 +172,7 @@ void Workers::bury(Worker& worker, const Done& done) {
   const int status = dismiss(worker);
   if (!worker.job) return;
   if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL && !worker.was_killed_before) {
-    fmt::print(stderr, "the process of seed {} was killed from outside: it runs once more\n",
-               worker.job->seed);
+    say(fmt::format("the process of seed {} was killed from outside: it runs once more", worker.job->seed));
     return killed_.push_back(*worker.job);
   }
   RunRecord record;

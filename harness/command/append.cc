@@ -487,7 +487,7 @@ class AppendHost final : public client::Driver {
     const double seconds = std::chrono::duration<double>(now - started_).count();
     show(fmt::format("{} transactions, {:.1f} MB, {:.0f}/s", answered_, static_cast<double>(bytes_) / 1e6,
                      static_cast<double>(answered_) / std::max(seconds, 1e-3)));
-    if (last) fmt::print(stderr, "\n");
+    if (last) say("");
   }
 
   real::Loop& loop_;

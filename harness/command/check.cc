@@ -277,7 +277,7 @@ Exit CheckCommand::check_objects(const std::string& text, HistoryFormat of, cons
     return history.take(event, forms);
   });
   if (reads_name_keys && !rules.key_in_value)
-    fmt::print(stderr, "reads are invoked with pairs: if those are [key value], say --keys value\n");
+    say("reads are invoked with pairs: if those are [key value], say --keys value");
   history.finish();
   show(fmt::format("judging {} operations", history.size()));
   const Judgement judgement = judge(history, options);

@@ -127,7 +127,8 @@ int run_command_line(CLI::App& app, Run& run, int argc, char** argv) {
     return static_cast<int>(Exit::finding);
   } catch (const std::exception& error) {
     const char* what = std::ferror(stdout) != 0 ? "writing the output failed" : "unexpected";
-    std::fprintf(stderr, "reel: %s: %s\n", what, error.what());
+    const std::string text = error.what();  // KJ's has a second line, of addresses
+    std::fprintf(stderr, "reel: %s: %s\n", what, text.substr(0, text.find('\n')).c_str());
     return static_cast<int>(Exit::finding);
   }
 }

@@ -156,9 +156,9 @@ Exit ShrinkCommand::run() const {
   show_done();
   if (!shrunk) refuse(shrunk.error() + hint);
   if (!its_failure.empty() && its_failure != shrunk->signature) {
-    fmt::print(stderr,
-               "{} is of another failure, '{}': this version of Reel fails otherwise, and that was shrunk\n",
-               path, its_failure);
+    say(fmt::format(
+        "{} is of another failure, '{}': this version of Reel fails otherwise, and that was shrunk", path,
+        its_failure));
   }
   if (shrunk->end.failure.oracle == kProcess) {
     const auto written = write_trace(trace_of_end(shrunk->trial, shrunk->end), where());

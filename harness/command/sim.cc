@@ -84,8 +84,8 @@ class Display {
     for (const auto& [signature, kind] : report.failing) {
       if (!known_.insert(signature).second) continue;
       show_done();
-      fmt::print(stderr, "seed {}: {}: {}\n", run_in_words(kind.seed, kind.respin),
-                 name_of(kind.failure.kind), shown(signature));
+      say(fmt::format("seed {}: {}: {}", run_in_words(kind.seed, kind.respin), name_of(kind.failure.kind),
+                      shown(signature)));
     }
     if (!is_time) return;
     shown_at_ = now;
@@ -288,13 +288,14 @@ Exit SimCommand::run() const {
   std::fflush(stdout);  // in a log of both streams, what follows would tear a line of the report
   for (const auto& [signature, kind] : report->failing) {
     if (traces.empty() || !kind.failure.trace.empty()) continue;
-    fmt::print(stderr, "seed {} has no trace in '{}': {}\n", run_in_words(kind.seed, kind.respin), traces,
-               kind.failure.kind == FailureClass::crash ? "reel shrink --seed records a run that dies, too"
-                                                        : "--seed with --trace records one, or says why not");
+    say(fmt::format("seed {} has no trace in '{}': {}", run_in_words(kind.seed, kind.respin), traces,
+                    kind.failure.kind == FailureClass::crash
+                        ? "reel shrink --seed records a run that dies, too"
+                        : "--seed with --trace records one, or says why not"));
   }
   if (report->interrupted && !options.file.empty()) {
-    fmt::print(stderr, "`reel sim --resume {}{}` goes on\n", options.file,
-               minutes > 0 ? fmt::format(" --minutes {}", minutes) : "");
+    say(fmt::format("`reel sim --resume {}{}` goes on", options.file,
+                    minutes > 0 ? fmt::format(" --minutes {}", minutes) : ""));
   }
   return exit;
 }
@@ -303,7 +304,7 @@ Exit MergeCommand::run() const {
   demand_room_for(OutputKind::junit, junit);
   auto merged = merge_campaigns(files);
   if (!merged) refuse(merged.error());
-  for (const std::string& gap : merged->gaps) fmt::print(stderr, "not the whole campaign: {}\n", gap);
+  for (const std::string& gap : merged->gaps) say("not the whole campaign: " + gap);
   if (partial) merged->gaps.clear();
   return tell(*merged, {json, matrix, junit});
 }

@@ -325,7 +325,7 @@ Exit ReplayCommand::run() const {
     try {
       worst = std::max(worst, run_one(path));
     } catch (const CommandError& error) {  // of this file: the others are played all the same
-      fmt::print(stderr, "reel: {}\n", error.text);
+      say("reel: " + error.text);
       worst = std::max(worst, error.code);
     }
   }

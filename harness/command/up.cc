@@ -43,7 +43,8 @@ class NodeThread {
   NodeThread(const NodeConfig& config, Events events)
       : thread_([this, config, events = std::move(events)] { run(config, events); }) {}
   ~NodeThread() {
-    if (thread_.joinable()) thread_.join();
+    stop();
+    thread_.join();
   }
   void stop() {
     std::lock_guard lock(mutex_);
@@ -75,6 +76,8 @@ class NodeThread {
       }
     } catch (const CommandError& error) {
       why = error.text;
+    } catch (const std::exception& error) {  // the system gives no more threads, say
+      why = error.what();
     }
     events.ended(why);
   }
@@ -161,6 +164,7 @@ Exit up(const UpFlags& flags) {
   if (flags.nodes < 1 || flags.nodes > 7) misuse("--nodes must be from 1 to 7");
   if (flags.port > 65535 - 7) misuse("--port must leave room for seven ports below 65536");
   if (flags.partitions < 1 || flags.partitions > 1024) misuse("--partitions must be from 1 to 1024");
+  if (const auto refusal = refusal_for_few_files()) refuse(*refusal);
   const std::vector<NodeConfig> configs = configs_of(flags);
   real::Loop::capture_stop_signals();
   real::Loop loop;

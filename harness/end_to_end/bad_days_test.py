@@ -13,6 +13,7 @@ import base64
 import errno
 import os
 import re
+import resource
 import subprocess
 import sys
 import threading
@@ -20,7 +21,7 @@ import time
 import unittest
 from pathlib import Path
 
-from real_cluster import POLL_S, Cluster, Failure, Workspace, leader_of
+from real_cluster import POLL_S, Cluster, Failure, Workspace, child, leader_of
 
 REEL = None
 BAD_DISK = None
@@ -251,6 +252,32 @@ class FailingDisks(Days):
         self.cluster.be(self.leader, "")
         self.wait_until_well()
         self.check_next_life(self.leader, r"\(read-only\)")
+
+    def test_a_log_that_cannot_be_written_either(self):
+        """The node ended when it could not say that it starts again."""
+        self.cluster.kill(self.follower)
+        with open("/dev/full", "wb") as log:
+            command = self.cluster.command_of(self.follower, self.cluster.configure(self.follower))
+            self.cluster.processes[self.follower] = child(command, stderr=log)
+        self.cluster.wait_until_it_listens(self.follower)
+        self.cluster.read(self.follower)  # one that has never served does not start again
+        self.cluster.be(self.follower, "sync-error")
+        self.cluster.wait_until("it to stop", lambda status: status and self.follower not in status)
+        self.cluster.be(self.follower, "")
+        self.wait_until_well()
+        self.check_next_life(self.follower, "sync|tables")
+
+    def test_descriptors_that_run_out(self):
+        """The node could stay deaf, end for good, or send its operator to look at a device that is sound."""
+        process = self.cluster.processes[self.follower].pid
+        limits = resource.prlimit(process, resource.RLIMIT_NOFILE)
+        resource.prlimit(process, resource.RLIMIT_NOFILE, (0, limits[1]))
+        self.appender.size = 200_000  # soon it needs another file
+        self.wait_for_words(self.follower, "stopped: .*Too many open files.*; it starts again in 1 s\n")
+        self.wait_for_words(self.follower, "token file.*; it starts again in 2 s\n")
+        resource.prlimit(process, resource.RLIMIT_NOFILE, limits)
+        self.wait_until_well()
+        self.check_next_life(self.follower, "Too many open files")
 
     def start_again_with(self, trouble, words, reasons):
         """A follower meets this trouble while it starts, says these words, and keeps its directory."""

@@ -13,6 +13,7 @@ import random
 import re
 import shutil
 import signal
+import socket
 import stat
 import subprocess
 import termios
@@ -597,6 +598,28 @@ class Clients(Contract):
         self.refused(FINDING, ["Unauthorized"], "append", *flags, input=b"b\n")
         self.refused(FINDING, ["Unauthorized", "nothing was sent"], "submit", "-", *flags, input=b'{"data": "b"}')
         self.assertEqual(cluster.read(), [b"a"])
+
+    def test_few_descriptors(self):
+        """Commands failed assertions; and strangers could take all that a node had, also those for its disk."""
+        def with_files(count):
+            return ("prlimit", f"--nofile={count}")
+
+        class Modest(Cluster):
+            def command_of(self, node, config):
+                return [*with_files(512), *super().command_of(node, config)]
+        cluster = Modest(REEL, self.directory, nodes=1, election_ms=60, journal_file_mib=8)
+        self.addCleanup(cluster.__exit__)
+        cluster.create()
+        for command in (("node", "--config", cluster.configure(1)), ("up", "--dir", self.directory / "up")):
+            self.refused(FINDING, ["511 files", "ulimit -n"], *command, prefix=with_files(511))
+        cluster.start(1)
+        for count in range(6, 9):
+            self.refused(FINDING, "Too many open files", "status", *cluster.connect(), prefix=with_files(count))
+        with contextlib.ExitStack() as strangers:
+            for _ in range(300):
+                strangers.enter_context(socket.create_connection((cluster.host, int(cluster.addresses[1].split(":")[1]))))
+            cluster.append([b"behind them all"])
+            self.assertLess(len(os.listdir(f"/proc/{cluster.processes[1].pid}/fd")), 512 // 2)
 
     def test_streams_that_somebody_has_made_non_blocking(self):
         """As ssh and Node.js do. Input that came late, or output that was read late, ended the command."""

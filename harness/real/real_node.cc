@@ -63,6 +63,8 @@ std::uint64_t files_max() {
 
 // What the node's own files and those who have not logged in may need.
 constexpr std::uint64_t kFilesMore = 768;
+// Of fewer than twice that, clients get a half and strangers a quarter. The rest is for 64 segments, the journal and the peers.
+constexpr std::uint64_t kFilesMin = 512;
 
 real::RpcServerOptions server_options(const NodeConfig& config, const std::vector<Token>& tokens) {
   real::RpcServerOptions options;
@@ -74,6 +76,8 @@ real::RpcServerOptions server_options(const NodeConfig& config, const std::vecto
   const std::uint64_t room = files > 2 * kFilesMore ? files - kFilesMore : files / 2;
   options.connections_max =
       static_cast<std::uint32_t>(std::min<std::uint64_t>(config.limits.connections_max, room));
+  options.strangers_max =
+      static_cast<std::uint32_t>(std::min<std::uint64_t>(options.strangers_max, files / 4));
   options.frame_bytes_max = config.limits.frame_bytes_max;
   options.calls_max = config.limits.calls_max;
   options.call_bytes_max = config.limits.call_bytes_max;
@@ -97,6 +101,14 @@ std::string listen_error(const std::string& address, const kj::Exception& except
 }
 
 }  // namespace
+
+std::optional<std::string> refusal_for_few_files() {
+  const std::uint64_t files = files_max();
+  if (files >= kFilesMin) return std::nullopt;
+  return fmt::format(
+      "this process may open {} files, and a node needs {}: raise `ulimit -n`, or LimitNOFILE of its service",
+      files, kFilesMin);
+}
 
 std::expected<std::unique_ptr<RealWorld>, std::string> RealWorld::open(real::Loop& loop,
                                                                        const NodeConfig& config) {
@@ -209,8 +221,11 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
     world_of_node->go_online(stamp);
     if (online) online();
   };
-  auto halted = [directory = config.dir, tell = std::move(events.halted)](const node::Stop& stop) {
-    const node::Stop lasting = made_lasting(stop, directory);
+  auto halted = [&self = *node, directory = config.dir,
+                 tell = std::move(events.halted)](const node::Stop& stop) {
+    node::Stop lasting = made_lasting(stop, directory);
+    if (const std::string cause = self.world_->hidden_cause(); self.device_failed() && !cause.empty())
+      lasting.why += " (the last I/O error was: " + cause + ")";
     if (tell) tell(lasting);
   };
   node->driver_ = std::make_unique<node::Driver>(options, node->world_->ports(), node->world_->recorder(),

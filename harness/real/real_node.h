@@ -20,6 +20,9 @@
 
 namespace reel::harness {
 
+// Why no node should be started in this process; it would stop sooner or later, and blame its disk.
+[[nodiscard]] std::optional<std::string> refusal_for_few_files();
+
 // The parts of a real node that do not depend on which host runs on it (a replica, or the writers of `bench floor`).
 class RealWorld {
  public:
@@ -34,6 +37,7 @@ class RealWorld {
   // From now on peers and clients are served and told this life, and connections to peers begin. Once.
   void go_online(const journal::Stamp& stamp);
   const std::string& notice() const { return disk_->notice(); }
+  std::string hidden_cause() const { return disk_->hidden_cause(); }
   // Watches the node's steps when its configuration asks for a recording; else nullptr.
   NodeRecorder* recorder() { return recorder_.get(); }
 

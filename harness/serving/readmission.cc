@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "harness/disk/journal_files.h"
+#include "harness/process/progress.h"
 #include "harness/real/cluster_survey.h"
 #include "harness/real/real_client.h"
 #include "harness/real/real_node.h"
@@ -249,7 +250,7 @@ void finish_readmission(const NodeConfig& config) {
   const fs::path next = directory->string() + kNext;
   if (!fs::exists(next, error) || !tables_of(config, next)) return;  // the superblock is written last
   fs::rename(next, *directory, error);
-  if (!error) fmt::print(stderr, "reel: {} takes the place of {}\n", next.string(), directory->string());
+  if (!error) say(fmt::format("reel: {} takes the place of {}", next.string(), directory->string()));
 }
 
 std::expected<Readmission, std::string> readmit(const NodeConfig& config, std::uint32_t partitions,

@@ -3,9 +3,13 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <ctime>
+#include <system_error>
 #include <utility>
 
+#include "harness/process/progress.h"
+#include "harness/process/refusal.h"
 #include "harness/real/real_node.h"
 #include "harness/serving/readmission.h"
 #include "io/real/clock.h"
@@ -21,12 +25,25 @@ struct Life {
   bool device_failed = false;
 };
 
+// What ended the life before may keep the token file from being read, or a timer from being made.
+std::expected<std::unique_ptr<RealNode>, std::string> try_to_start(real::Loop& loop, const NodeConfig& config,
+                                                                   RealNode::Events events) try {
+  return RealNode::start(loop, config, std::move(events));
+} catch (const CommandError& error) {
+  return std::unexpected(error.text);
+} catch (const kj::Exception& error) {
+  return std::unexpected(error.getDescription().cStr());
+} catch (const std::system_error& error) {
+  return std::unexpected(std::string("the system gives no more threads (") + error.what() + ")");
+}
+
 Life live(real::Loop& loop, const NodeConfig& config) {
   Life life;
   RealNode::Events events;
   events.online = [&] {
-    fmt::print("node {} of cluster {} serves on {}\n", config.node.value, config.cluster.value,
-               config.listen);
+    std::puts(fmt::format("node {} of cluster {} serves on {}", config.node.value, config.cluster.value,
+                          config.listen)
+                  .c_str());
     std::fflush(stdout);
   };
   events.halted = [&](const node::Stop& stop) {
@@ -35,15 +52,15 @@ Life live(real::Loop& loop, const NodeConfig& config) {
     loop.stop();
   };
   events.disk = [&](const node::DiskReport& report) {
-    fmt::print(stderr, "reel: the disk of node {}: {}\n", config.node.value, report.text);
+    say(fmt::format("reel: the disk of node {}: {}", config.node.value, report.text));
   };
-  auto node = RealNode::start(loop, config, std::move(events));
+  auto node = try_to_start(loop, config, std::move(events));
   if (!node) {
     life.why = node.error();
     life.device_failed = true;  // as far as can be told: its directory does not open
     return life;
   }
-  if (!(*node)->notice().empty()) fmt::print(stderr, "reel: {}\n", (*node)->notice());
+  if (!(*node)->notice().empty()) say("reel: " + (*node)->notice());
   if (life.why.empty()) loop.run();
   life.served = (*node)->has_served();
   if (life.why.empty()) return life;
@@ -59,6 +76,7 @@ std::expected<void, std::string> serve_node(NodeConfig config) {
   constexpr io::Duration kPauseMax = io::seconds(60);
   constexpr io::Duration kWell =
       io::seconds(600);  // a life of this length begins anew with the shortest pause
+  if (auto refusal = refusal_for_few_files()) return std::unexpected(*std::move(refusal));
   real::Loop::capture_stop_signals();
   real::Loop loop;
   finish_readmission(config);
@@ -79,10 +97,10 @@ std::expected<void, std::string> serve_node(NodeConfig config) {
     if (config.readmits_itself && may_readmit_itself(loop, config, life.code, told)) {
       const auto readmitted = readmit(config);
       if (!readmitted) return std::unexpected(life.why + " (tried that: " + readmitted.error() + ")");
-      fmt::print(stderr,
-                 "reel: {}\nreel: done so, with the help of the others. What it held is in {}: remove "
-                 "that when `reel status` calls every disk ok, or the node will not do so another time\n",
-                 life.why, readmitted->aside);
+      say(
+          fmt::format("reel: {}\nreel: done so, with the help of the others. What it held is in {}: remove "
+                      "that when `reel status` calls every disk ok, or the node will not do so another time",
+                      life.why, readmitted->aside));
       config.record.clear();
       continue;
     }
@@ -90,7 +108,7 @@ std::expected<void, std::string> serve_node(NodeConfig config) {
     const bool may_help = served && life.device_failed && !real::RealDisk::any_hangs_for_ever();
     if (!may_help) return std::unexpected(life.why);
     if (real::monotonic_now() - born >= kWell) pause = kPauseMin;
-    fmt::print(stderr, "reel: {}; it starts again in {} s\n", life.why, pause.ns / 1'000'000'000);
+    say(fmt::format("reel: {}; it starts again in {} s", life.why, pause.ns / 1'000'000'000));
     if (!loop.run_for(pause) || told) return {};
     config.record.clear();  // a recording is of one life
   }

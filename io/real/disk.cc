@@ -326,7 +326,7 @@ void RealDisk::begin_list(Operation& operation) {
       [directory = directory_](NameResult& result) { result.error = list_files(directory, result.files); },
       [this](Operation& op, NameResult& result) {
         io::DiskResult listed;
-        listed.status = disk_status_of(result.error);
+        listed.status = status_of(result.error);
         listed.files = std::move(result.files);
         finish(op, std::move(listed));
       });
@@ -395,7 +395,7 @@ void RealDisk::begin_remove(Operation& operation) {
       [directory = directory_, name = operation.request.name](NameResult& result) {
         if (::unlinkat(directory, name.c_str(), 0) != 0) result.error = errno;
       },
-      [this](Operation& op, NameResult& result) { finish(op, disk_status_of(result.error)); });
+      [this](Operation& op, NameResult& result) { finish(op, status_of(result.error)); });
 }
 
 void RealDisk::begin_rename(Operation& operation) {
@@ -414,7 +414,7 @@ void RealDisk::begin_rename(Operation& operation) {
           result.error = errno;
         }
       },
-      [this](Operation& op, NameResult& result) { finish(op, disk_status_of(result.error)); });
+      [this](Operation& op, NameResult& result) { finish(op, status_of(result.error)); });
 }
 
 void RealDisk::begin_sync_directory(Operation& operation) {
@@ -423,7 +423,17 @@ void RealDisk::begin_sync_directory(Operation& operation) {
       [directory = directory_](NameResult& result) {
         if (::fsync(directory) != 0) result.error = errno;
       },
-      [this](Operation& op, NameResult& result) { finish(op, disk_status_of(result.error)); });
+      [this](Operation& op, NameResult& result) { finish(op, status_of(result.error)); });
+}
+
+DiskStatus RealDisk::status_of(int error) {
+  const DiskStatus status = disk_status_of(error);
+  if (status == DiskStatus::io_error) last_error_ = error;
+  return status;
+}
+
+std::string RealDisk::hidden_cause() const {
+  return last_error_ == 0 || last_error_ == EIO ? "" : reason_of(last_error_);
 }
 
 int RealDisk::open_flags() const { return O_RDWR | O_CLOEXEC | O_NOFOLLOW | (direct_ ? O_DIRECT : 0); }
@@ -532,7 +542,7 @@ void RealDisk::on_transfer(Transfer& transfer) {
     start_transfer(operation);
   };
   if (transfer.result == -EINTR || transfer.result == -EAGAIN) return again();
-  if (transfer.result < 0) return fail(disk_status_of(static_cast<int>(-transfer.result)));
+  if (transfer.result < 0) return fail(status_of(static_cast<int>(-transfer.result)));
   if (asked.verb == DiskVerb::sync) return finish(operation, DiskStatus::ok);
 
   std::uint64_t wanted = 0;
@@ -566,12 +576,12 @@ void RealDisk::on_worker(Operation& operation, std::function<void(NameResult&)> 
 void RealDisk::created(Operation& operation, NameResult& result) {
   if (result.descriptor < 0) {
     files_.erase(operation.request.file);
-    return finish(operation, disk_status_of(result.error));
+    return finish(operation, status_of(result.error));
   }
   OpenFile& file = file_of(operation);
   file.descriptor = result.take();
   file.size = operation.request.length;
-  if (result.error != 0) return abandon_create(operation, disk_status_of(result.error));
+  if (result.error != 0) return abandon_create(operation, status_of(result.error));
   if (operation.request.sparse) {
     io::DiskResult made;
     made.size = file.size;
@@ -597,7 +607,7 @@ void RealDisk::abandon_create(Operation& operation, DiskStatus status) {
 void RealDisk::opened(Operation& operation, NameResult& result) {
   if (result.error != 0) {
     files_.erase(operation.request.file);
-    return finish(operation, disk_status_of(result.error));
+    return finish(operation, status_of(result.error));
   }
   OpenFile& file = file_of(operation);
   file.descriptor = result.take();
@@ -615,7 +625,7 @@ void RealDisk::start_close(Operation& operation) {
       [descriptor](NameResult& result) {
         if (::close(descriptor) != 0) result.error = errno;
       },
-      [this](Operation& op, NameResult& result) { finish(op, disk_status_of(result.error)); });
+      [this](Operation& op, NameResult& result) { finish(op, status_of(result.error)); });
 }
 
 // Results never come from inside submit().

@@ -86,6 +86,8 @@ class RealDisk final : public io::Disk, private Flusher {
   const std::string& directory() const { return options_.directory; }
   // One line for the log if this is not the fast path; empty otherwise.
   const std::string& notice() const { return notice_; }
+  // The system's words for the last result that was an `io_error`, unless they are just that: it lacked descriptors or memory, say.
+  [[nodiscard]] std::string hidden_cause() const;
   bool uses_uring() const { return uses_uring_; }
   const DiskCounters& counters() const { return counters_; }
   std::uint64_t submissions() const { return engine_->submissions(); }
@@ -130,6 +132,7 @@ class RealDisk final : public io::Disk, private Flusher {
   void finish(Operation& operation, io::DiskResult result);
   void finish(Operation& operation, io::DiskStatus status);
   void count(const Operation& operation, io::DiskStatus status);
+  io::DiskStatus status_of(int error);
   OpenFile& file_of(const Operation& operation);
 
   Loop& loop_;
@@ -140,6 +143,7 @@ class RealDisk final : public io::Disk, private Flusher {
   bool direct_ = true;
   bool uses_uring_ = false;
   std::string notice_;
+  int last_error_ = 0;  // the errno behind the last io_error
   io::Bytes zeros_;
   DiskCounters counters_;
   std::unordered_map<io::FileId, OpenFile> files_;
