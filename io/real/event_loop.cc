@@ -54,7 +54,10 @@ constexpr int kRoundsToSettle = 32;
 
 // ---- Mailbox
 
-Mailbox::Mailbox() { KJ_SYSCALL(event_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)); }
+Mailbox::Mailbox() {
+  constexpr int kFlags = EFD_CLOEXEC | EFD_NONBLOCK;
+  KJ_SYSCALL(event_ = eventfd(0, kFlags));
+}
 
 Mailbox::~Mailbox() { ::close(event_); }
 
