@@ -133,7 +133,7 @@ if(REEL_REAL)
   add_library(reel_journal_files STATIC disk/journal_files.cc disk/lost_entries.cc disk/stored_transactions.cc)
   target_link_libraries(reel_journal_files PUBLIC reel_sealed_files reel_real_node)
   # Nodes in programs of their own; the public header is below serving/reel.
-  add_library(reel_serving STATIC serving/readmission.cc serving/serve_node.cc serving/node.cc)
+  add_library(reel_serving STATIC process/background_log.cc serving/readmission.cc serving/serve_node.cc serving/node.cc)
   target_include_directories(reel_serving PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/serving>
                                                  $<INSTALL_INTERFACE:include/reel-node>)
   target_link_libraries(reel_serving PUBLIC reel_journal_files PRIVATE fmt::fmt)
@@ -142,8 +142,8 @@ if(REEL_REAL)
   target_link_libraries(reel_submission_line PUBLIC reel_log reel_refusal PRIVATE nlohmann_json::nlohmann_json)
   reel_test(harness_real_test backup/late_beginning_test.cc bench/histogram_test.cc client/client_test.cc
             disk/journal_files_test.cc real/metrics_test.cc real/node_config_test.cc disk/sealed_files_test.cc
-            command/session_text_test.cc command/submission_line_test.cc LIBS reel_backup reel_bench reel_facade
-            reel_submission_line)
+            command/session_text_test.cc command/submission_line_test.cc process/background_log_test.cc
+            LIBS reel_backup reel_bench reel_facade reel_serving reel_submission_line)
   # One list of rules for each port, on the simulated and on the real world.
   reel_test(real_ports_test conformance/port_contract.cc conformance/real_ports_test.cc LIBS reel_rpc reel_real_disk reel_wire)
 

@@ -14,6 +14,7 @@ import errno
 import os
 import re
 import resource
+import socket
 import subprocess
 import sys
 import threading
@@ -21,7 +22,7 @@ import time
 import unittest
 from pathlib import Path
 
-from real_cluster import POLL_S, Cluster, Failure, Workspace, child, leader_of
+from real_cluster import POLL_S, Cluster, Failure, Workspace, leader_of
 
 REEL = None
 BAD_DISK = None
@@ -253,19 +254,36 @@ class FailingDisks(Days):
         self.wait_until_well()
         self.check_next_life(self.leader, r"\(read-only\)")
 
-    def test_a_log_that_cannot_be_written_either(self):
-        """The node ended when it could not say that it starts again."""
+    def start_with_log(self, log):
         self.cluster.kill(self.follower)
-        with open("/dev/full", "wb") as log:
-            command = self.cluster.command_of(self.follower, self.cluster.configure(self.follower))
-            self.cluster.processes[self.follower] = child(command, stderr=log)
+        self.cluster.launch(self.follower, log=log)
         self.cluster.wait_until_it_listens(self.follower)
         self.cluster.read(self.follower)  # one that has never served does not start again
+
+    def stop_and_come_back(self):
         self.cluster.be(self.follower, "sync-error")
         self.cluster.wait_until("it to stop", lambda status: status and self.follower not in status)
         self.cluster.be(self.follower, "")
         self.wait_until_well()
         self.check_next_life(self.follower, "sync|tables")
+
+    def test_a_log_that_cannot_be_written_either(self):
+        """The node ended when it could not say that it starts again."""
+        self.start_with_log("/dev/full")
+        self.stop_and_come_back()
+
+    def test_a_log_that_nobody_reads(self):
+        """The node stood still at its next line, which any stranger could cause, and was deaf to SIGTERM."""
+        log = self.directory / "unread"
+        os.mkfifo(log)
+        with open(os.open(log, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe:
+            self.start_with_log(log)
+            while pipe.write(b"x"):
+                pass
+            with socket.create_connection((self.cluster.host, int(self.cluster.addresses[self.follower].split(":")[1]))) as stranger:
+                stranger.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            self.cluster.read(self.follower)
+            self.stop_and_come_back()
 
     def test_descriptors_that_run_out(self):
         """The node could stay deaf, end for good, or send its operator to look at a device that is sound."""

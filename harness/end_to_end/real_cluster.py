@@ -143,10 +143,10 @@ class Cluster:
         self.launch(node, data, record)
         self.wait_until_it_listens(node)
 
-    def launch(self, node, data=None, record=None):
+    def launch(self, node, data=None, record=None, log=None):
         config = self.configure(node, data, record)
-        with open(self.log_of(node), "wb") as log:
-            self.processes[node] = child(self.command_of(node, config), stderr=log)
+        with open(log or self.log_of(node), "wb") as stderr:
+            self.processes[node] = child(self.command_of(node, config), stderr=stderr)
 
     def command_of(self, _node, config):
         return [self.reel, "node", "--config", config]

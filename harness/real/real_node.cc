@@ -111,7 +111,8 @@ std::optional<std::string> refusal_for_few_files() {
 }
 
 std::expected<std::unique_ptr<RealWorld>, std::string> RealWorld::open(real::Loop& loop,
-                                                                       const NodeConfig& config) {
+                                                                       const NodeConfig& config,
+                                                                       const Say& log) {
   std::vector<Token> tokens = read_tokens(config.token_file);
   if (peer_token(tokens).empty()) {
     return std::unexpected("the token file '" + config.token_file +
@@ -119,7 +120,7 @@ std::expected<std::unique_ptr<RealWorld>, std::string> RealWorld::open(real::Loo
   }
   auto disk = real::RealDisk::open(loop, disk_options(config));
   if (!disk) return std::unexpected(disk.error().text);
-  std::unique_ptr<RealWorld> world(new RealWorld(loop, config, std::move(*disk), std::move(tokens)));
+  std::unique_ptr<RealWorld> world(new RealWorld(loop, config, std::move(*disk), std::move(tokens), log));
   if (auto listening = world->listen(); !listening) return std::unexpected(listening.error());
   if (auto recording = world->start_recording(); !recording) return std::unexpected(recording.error());
   io::Disk* used = world->disk_.get();
@@ -129,13 +130,13 @@ std::expected<std::unique_ptr<RealWorld>, std::string> RealWorld::open(real::Loo
 }
 
 RealWorld::RealWorld(real::Loop& loop, const NodeConfig& config, std::unique_ptr<real::RealDisk> disk,
-                     std::vector<Token> tokens)
+                     std::vector<Token> tokens, const Say& log)
     : loop_(loop),
       config_(config),
       tokens_(std::move(tokens)),
       clock_(loop),
       reactor_(loop),
-      transport_(reactor_, [](const std::string& line) { std::fprintf(stderr, "reel: %s\n", line.c_str()); }),
+      transport_(reactor_, [log](const std::string& line) { log("reel: " + line); }),
       dialer_(loop.io().provider->getNetwork()),
       disk_(std::move(disk)),
       network_(transport_, dialer_, network_options(config_, tokens_)),
@@ -204,7 +205,7 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
                            "elsewhere with `reel node init`");
   }
   if (auto refusal = refusal_as_forgotten(config.dir)) return std::unexpected(*std::move(refusal));
-  auto world = RealWorld::open(loop, config);
+  auto world = RealWorld::open(loop, config, events.log);
   if (!world) return std::unexpected(world.error());
   auto node = std::make_unique<RealNode>();
   node->world_ = std::move(*world);

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "harness/process/progress.h"
 #include "harness/real/node_config.h"
 #include "harness/real/node_recorder.h"
 #include "harness/unused_ports.h"
@@ -26,9 +27,12 @@ namespace reel::harness {
 // The parts of a real node that do not depend on which host runs on it (a replica, or the writers of `bench floor`).
 class RealWorld {
  public:
+  // Takes a line for the operator.
+  using Say = std::function<void(const std::string&)>;
   // Opens the directory and takes the port. The error is one sentence.
   [[nodiscard]] static std::expected<std::unique_ptr<RealWorld>, std::string> open(real::Loop& loop,
-                                                                                   const NodeConfig& config);
+                                                                                   const NodeConfig& config,
+                                                                                   const Say& log = say);
   ~RealWorld();
 
   io::Ports& ports() { return *ports_; }
@@ -43,7 +47,7 @@ class RealWorld {
 
  private:
   RealWorld(real::Loop& loop, const NodeConfig& config, std::unique_ptr<real::RealDisk> disk,
-            std::vector<Token> tokens);
+            std::vector<Token> tokens, const Say& log);
   std::expected<void, std::string> listen();
   std::expected<void, std::string> start_recording();
 
@@ -70,6 +74,7 @@ class RealNode {
     std::function<void(const node::Stop&)> halted;  // the node stops for good
     // What can be said of the disk has changed; a second late at most. Not when the node halts.
     std::function<void(const node::DiskReport&)> disk{};
+    RealWorld::Say log = say;  // of connections
   };
   // Refuses a directory that holds no node's data, and leaves it as it is. The error is one sentence.
   [[nodiscard]] static std::expected<std::unique_ptr<RealNode>, std::string> start(real::Loop& loop,

@@ -1,14 +1,14 @@
 #include "harness/serving/serve_node.h"
 
 #include <fmt/core.h>
+#include <unistd.h>
 
 #include <algorithm>
-#include <cstdio>
 #include <ctime>
 #include <system_error>
 #include <utility>
 
-#include "harness/process/progress.h"
+#include "harness/process/background_log.h"
 #include "harness/process/refusal.h"
 #include "harness/real/real_node.h"
 #include "harness/serving/readmission.h"
@@ -37,22 +37,21 @@ std::expected<std::unique_ptr<RealNode>, std::string> try_to_start(real::Loop& l
   return std::unexpected(std::string("the system gives no more threads (") + error.what() + ")");
 }
 
-Life live(real::Loop& loop, const NodeConfig& config) {
+Life live(real::Loop& loop, const NodeConfig& config, BackgroundLog& log) {
   Life life;
   RealNode::Events events;
   events.online = [&] {
-    std::puts(fmt::format("node {} of cluster {} serves on {}", config.node.value, config.cluster.value,
-                          config.listen)
-                  .c_str());
-    std::fflush(stdout);
+    log.say(STDOUT_FILENO, fmt::format("node {} of cluster {} serves on {}", config.node.value,
+                                       config.cluster.value, config.listen));
   };
+  events.log = [&](const std::string& line) { log.say(STDERR_FILENO, line); };
   events.halted = [&](const node::Stop& stop) {
     life.code = stop.code;
     life.why = stop.why;
     loop.stop();
   };
   events.disk = [&](const node::DiskReport& report) {
-    say(fmt::format("reel: the disk of node {}: {}", config.node.value, report.text));
+    log.say(STDERR_FILENO, fmt::format("reel: the disk of node {}: {}", config.node.value, report.text));
   };
   auto node = try_to_start(loop, config, std::move(events));
   if (!node) {
@@ -60,7 +59,7 @@ Life live(real::Loop& loop, const NodeConfig& config) {
     life.device_failed = true;  // as far as can be told: its directory does not open
     return life;
   }
-  if (!(*node)->notice().empty()) say("reel: " + (*node)->notice());
+  if (!(*node)->notice().empty()) log.say(STDERR_FILENO, "reel: " + (*node)->notice());
   if (life.why.empty()) loop.run();
   life.served = (*node)->has_served();
   if (life.why.empty()) return life;
@@ -80,6 +79,7 @@ std::expected<void, std::string> serve_node(NodeConfig config) {
   real::Loop::capture_stop_signals();
   real::Loop loop;
   finish_readmission(config);
+  BackgroundLog log;
   bool told = false;
   bool served = false;
   loop.on_stop_signal([&](int) {
@@ -88,7 +88,7 @@ std::expected<void, std::string> serve_node(NodeConfig config) {
   });
   for (io::Duration pause = kPauseMin;; pause = std::min(pause * 2, kPauseMax)) {
     const io::Instant born = real::monotonic_now();
-    const Life life = live(loop, config);
+    const Life life = live(loop, config, log);
     if (life.why.empty() || told) return {};
     served = served || life.served;
     // What keeps it from serving again is often only a consequence.
@@ -97,7 +97,8 @@ std::expected<void, std::string> serve_node(NodeConfig config) {
     if (config.readmits_itself && may_readmit_itself(loop, config, life.code, told)) {
       const auto readmitted = readmit(config);
       if (!readmitted) return std::unexpected(life.why + " (tried that: " + readmitted.error() + ")");
-      say(
+      log.say(
+          STDERR_FILENO,
           fmt::format("reel: {}\nreel: done so, with the help of the others. What it held is in {}: remove "
                       "that when `reel status` calls every disk ok, or the node will not do so another time",
                       life.why, readmitted->aside));
@@ -108,7 +109,8 @@ std::expected<void, std::string> serve_node(NodeConfig config) {
     const bool may_help = served && life.device_failed && !real::RealDisk::any_hangs_for_ever();
     if (!may_help) return std::unexpected(life.why);
     if (real::monotonic_now() - born >= kWell) pause = kPauseMin;
-    say(fmt::format("reel: {}; it starts again in {} s", life.why, pause.ns / 1'000'000'000));
+    log.say(STDERR_FILENO,
+            fmt::format("reel: {}; it starts again in {} s", life.why, pause.ns / 1'000'000'000));
     if (!loop.run_for(pause) || told) return {};
     config.record.clear();  // a recording is of one life
   }
