@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
-#include <thread>
+#include <future>
 #include <tuple>
 #include <utility>
 
@@ -23,16 +23,19 @@ using model::WhyUnknown;
 
 constexpr std::uint64_t kCoreSteps = 20'000'000;
 
-// Runs f(0) to f(count - 1), each once.
+// Runs f(0) to f(count - 1), each once. What it throws on any thread, as when memory ends, is thrown here.
 template <class Work>
 void on_threads(unsigned threads, std::size_t count, const Work& work) {
   std::atomic<std::size_t> next{0};
   const auto loop = [&] {
     for (std::size_t at = next++; at < count; at = next++) work(at);
   };
-  std::vector<std::jthread> others;
-  for (std::size_t each = 1; each < std::min<std::size_t>(threads, count); ++each) others.emplace_back(loop);
+  // Where the system gives no thread, nothing is left to do for the deferred one.
+  std::vector<std::future<void>> others;
+  for (std::size_t each = 1; each < std::min<std::size_t>(threads, count); ++each)
+    others.push_back(std::async(std::launch::async | std::launch::deferred, loop));
   loop();
+  for (std::future<void>& other : others) other.get();
 }
 
 // What had happened by then.
