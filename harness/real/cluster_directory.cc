@@ -107,6 +107,27 @@ void write_configurations(const ClusterPlan& plan, io::ClusterId cluster,
   }
 }
 
+void fill_directory(const ClusterPlan& plan) {
+  const io::ClusterId cluster = plan.cluster.value != 0 ? plan.cluster : random_cluster();
+  std::vector<std::string> addresses;
+  for (std::uint32_t node = 1; node <= plan.nodes; ++node) {
+    addresses.push_back("127.0.0.1:" +
+                        std::to_string(plan.first_port != 0 ? plan.first_port + node - 1 : claim_port()));
+  }
+  make_data_directories(plan, cluster);
+  write_configurations(plan, cluster, addresses);
+}
+
+// Half a cluster would be in the way of the next attempt.
+void remove_parts(const ClusterPlan& plan) {
+  std::error_code ignored;
+  for (std::uint32_t node = 1; node <= plan.nodes; ++node) {
+    std::filesystem::remove(config_path(plan.directory, node), ignored);
+    std::filesystem::remove_all(data_path(plan.directory, node), ignored);
+  }
+  std::filesystem::remove(token_path(plan.directory), ignored);
+}
+
 }  // namespace
 
 std::string config_path(const std::string& directory, std::uint32_t node) {
@@ -122,15 +143,13 @@ void make_cluster(const ClusterPlan& plan) {
   }
   std::filesystem::create_directories(plan.directory, error);
   if (error) refuse("cannot make the directory '" + plan.directory + "': " + error.message());
-  make_token_file(token_path(plan.directory));
-  const io::ClusterId cluster = plan.cluster.value != 0 ? plan.cluster : random_cluster();
-  std::vector<std::string> addresses;
-  for (std::uint32_t node = 1; node <= plan.nodes; ++node) {
-    addresses.push_back("127.0.0.1:" +
-                        std::to_string(plan.first_port != 0 ? plan.first_port + node - 1 : claim_port()));
+  make_token_file(token_path(plan.directory));  // of two that begin here at once, one is refused
+  try {
+    fill_directory(plan);
+  } catch (...) {
+    remove_parts(plan);
+    throw;
   }
-  make_data_directories(plan, cluster);
-  write_configurations(plan, cluster, addresses);
 }
 
 }  // namespace reel::harness

@@ -20,8 +20,8 @@ struct ClusterPlan {
   std::uint64_t first_file_mib = 64;  // of each journal: its first file; as `journal_file_mib`
 };
 
-// Refuses (CommandError) a directory that is not empty, and what the system refuses. Configurations are written last, so
-// a directory that was only half made is refused the next time, and nothing of it is used.
+// Refuses (CommandError) a directory that is not empty, and what the system refuses; what it has made by then is removed.
+// Configurations are written last, so what a killed process has half made is refused the next time, and nothing of it is used.
 void make_cluster(const ClusterPlan& plan);
 
 // The node's configuration, as `reel node --config` reads it.

@@ -384,10 +384,11 @@ void make_token_file(const std::string& path) {
     refuse("cannot make the token file '" + path + "' (" + std::strerror(errno) +
            "): choose another directory");
   const bool written = write(file, token.data(), token.size()) == static_cast<ssize_t>(token.size());
+  const std::string why = std::strerror(errno);
   close(file);
-  if (!written)
-    refuse("cannot write the token file '" + path + "' (" + std::strerror(errno) +
-           "): make room, then try again");
+  if (written) return;
+  unlink(path.c_str());
+  refuse("cannot write the token file '" + path + "' (" + why + "): make room, then try again");
 }
 
 }  // namespace reel::harness
