@@ -99,7 +99,7 @@ if(REEL_REAL)
   add_library(reel_node_config STATIC real/node_config.cc process/random_bits.cc)
   target_link_libraries(reel_node_config PUBLIC reel_refusal reel_node)
   add_library(reel_real_node STATIC real/cluster_survey.cc real/node_recorder.cc real/real_client.cc real/real_node.cc
-              disk/forgotten.cc disk/shadow_disk.cc)
+              real/thrown.cc disk/forgotten.cc disk/shadow_disk.cc)
   target_link_libraries(reel_real_node PUBLIC reel_client reel_node_config reel_provision reel_rpc reel_real_disk
                                        PRIVATE fmt::fmt)
   add_library(reel_real_programs STATIC real/cluster_directory.cc real/insistent_call.cc real/metrics.cc disk/rehearsal.cc

@@ -122,13 +122,12 @@ int run_command_line(CLI::App& app, Run& run, int argc, char** argv) {
   } catch (const CommandError& error) {
     std::fprintf(stderr, "reel: %s\n", error.text.c_str());
     return static_cast<int>(error.code);
-  } catch (const std::bad_alloc&) {
-    std::fputs("reel: the system gives no more memory\n", stderr);
-    return static_cast<int>(Exit::finding);
   } catch (const std::exception& error) {
-    const char* what = std::ferror(stdout) != 0 ? "writing the output failed" : "unexpected";
-    const std::string text = error.what();  // KJ's has a second line, of addresses
-    std::fprintf(stderr, "reel: %s: %s\n", what, text.substr(0, text.find('\n')).c_str());
+    if (std::ferror(stdout) != 0) {
+      std::fprintf(stderr, "reel: writing the output failed: %s\n", error.what());
+    } else {
+      std::fprintf(stderr, "reel: %s\n", words_of(error).c_str());
+    }
     return static_cast<int>(Exit::finding);
   }
 }

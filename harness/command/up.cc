@@ -17,6 +17,7 @@
 #include "harness/command/command.h"
 #include "harness/real/cluster_directory.h"
 #include "harness/real/real_node.h"
+#include "harness/real/thrown.h"
 
 namespace reel::harness {
 namespace {
@@ -74,10 +75,8 @@ class NodeThread {
       } else {
         why = node.error();
       }
-    } catch (const CommandError& error) {
-      why = error.text;
-    } catch (const std::exception& error) {  // the system gives no more threads, say
-      why = error.what();
+    } catch (...) {
+      why = what_was_thrown();
     }
     events.ended(why);
   }

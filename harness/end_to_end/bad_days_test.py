@@ -64,6 +64,11 @@ class Appender(threading.Thread):
             raise self.problem
 
 
+def on_a_bad_disk(word):
+    """What goes before a command; the file `word` says how the disk is."""
+    return ["env", f"LD_PRELOAD={BAD_DISK}", f"REEL_BAD_DISK={word}"]
+
+
 class BadDisks(Cluster):
     """Its nodes' disks are as be() says."""
     SETTINGS = 'disk_engine = "threads"\nverify_mib_per_s = 2\n'
@@ -77,8 +82,7 @@ class BadDisks(Cluster):
         new.replace(self.word_of(node))
 
     def command_of(self, node, config):
-        return ["env", f"LD_PRELOAD={BAD_DISK}", f"REEL_BAD_DISK={self.word_of(node)}",
-                *super().command_of(node, config)]
+        return [*on_a_bad_disk(self.word_of(node)), *super().command_of(node, config)]
 
     def fill(self, node):
         self.be(node, "full")
@@ -285,6 +289,13 @@ class FailingDisks(Days):
             self.cluster.read(self.follower)
             self.stop_and_come_back()
 
+    def test_threads_that_run_out(self):
+        """A start that got too few kept them, and so took what the next one needed."""
+        tasks = f"/proc/{self.cluster.processes[self.follower].pid}/task"
+        threads = len(os.listdir(tasks))
+        self.start_again_with(f"threads-{threads - 1}", "the system gives no more threads", "sync|tables",
+                              lambda: self.assertEqual(len(os.listdir(tasks)), threads))
+
     def test_descriptors_that_run_out(self):
         """The node could stay deaf, end for good, or send its operator to look at a device that is sound."""
         process = self.cluster.processes[self.follower].pid
@@ -297,24 +308,25 @@ class FailingDisks(Days):
         self.wait_until_well()
         self.check_next_life(self.follower, "Too many open files")
 
-    def start_again_with(self, trouble, words, reasons):
-        """A follower meets this trouble while it starts, says these words, and keeps its directory."""
+    def start_again_with(self, trouble, words, reasons, check=lambda: None):
+        """A follower meets this trouble while it starts, says these words, and keeps its directory. `check`: when it is well."""
         self.cluster.be(self.follower, "sync-error")
         self.wait_for_words(self.follower, "; it starts again in 1 s\n")
         self.cluster.be(self.follower, trouble)
-        self.wait_for_words(self.follower, f"stopped: {words}.*; it starts again in ")
+        self.wait_for_words(self.follower, f"{words}.*; it starts again in ")
         self.cluster.be(self.follower, "")
         self.wait_until_well()
+        check()
         self.check_next_life(self.follower, reasons)
         self.assertEqual(list(self.directory.glob("*.life-*")), [], "its directory was made anew")
 
     def test_reads_that_fail(self):
         """A node that starts and cannot read its disk for a while could give up all that lies there, and begin anew."""
-        self.start_again_with("read-error", r"the disk reads nothing \(I/O error\); ", "sync|tables")
+        self.start_again_with("read-error", r"stopped: the disk reads nothing \(I/O error\); ", "sync|tables")
 
     def test_files_that_cannot_be_listed(self):
         """What the disk could not tell of for a moment could count as lost, and the node give up all that lies there."""
-        self.start_again_with("stat-error", r"the data directory fails \(list: I/O error\)", "sync|tables|list")
+        self.start_again_with("stat-error", r"stopped: the data directory fails \(list: I/O error\)", "sync|tables|list")
 
     def test_transfers_that_end_early(self):
         """A part could be taken for the whole, or many parts for a failure."""
@@ -396,6 +408,34 @@ class FullDisks(Days):
             self.cluster.make_room(node)
         self.wait_until_well()
         self.assertEqual(self.lives_now(), self.lives)
+
+
+class FewThreads(unittest.TestCase):
+    def setUp(self):
+        workspace = Workspace("few-threads")
+        self.directory = workspace.__enter__()
+        self.addCleanup(workspace.__exit__)
+
+    def run_with(self, threads, *arguments):
+        word = self.directory / "word"
+        word.write_text(f"threads-{threads}")
+        return subprocess.run([*on_a_bad_disk(word), REEL, *arguments], capture_output=True, text=True, timeout=TIMEOUT_S)
+
+    def test_a_new_cluster(self):
+        """The process was aborted, and what it had half made was in the way of the next."""
+        for threads in (1, 2):
+            done = self.run_with(threads, "up", "--dir", self.directory / "up")
+            self.assertEqual(done.returncode, 1, done.stderr)
+            self.assertRegex(done.stderr, r"\Areel: the system gives no more threads: .*\n\Z")
+            self.assertEqual(os.listdir(self.directory / "up"), [])
+
+    def test_a_history(self):
+        """One is enough to judge it."""
+        history = self.directory / "history"
+        history.write_text("".join(f'{{:process 0, :type :{kind}, :f :put, :key "{key}", :value "a"}}\n'
+                                   for key in range(4) for kind in ("invoke", "ok")))
+        done = self.run_with(1, "check", "--model", "kv", "--jobs", "4", history)
+        self.assertEqual(done.returncode, 0, done.stderr)
 
 
 def main():

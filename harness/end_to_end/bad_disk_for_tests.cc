@@ -9,8 +9,10 @@
 //   latent       no read succeeds that touches sector 400 of the first journal file
 //   stat-error   it cannot tell what the files of the journal are
 //   read-only    as a file system that was mounted so after an error
+//   threads-N    the disk is well, but the system gives the process N threads at most
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -22,6 +24,8 @@
 #include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
+#include <iterator>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -87,6 +91,14 @@ int sync(const char* name, int file) {
   return next(name, &::fsync)(file);
 }
 
+bool has_all_its_threads() {
+  constexpr std::string_view kWord = "threads-";
+  const std::string now = word();
+  return now.starts_with(kWord) &&
+         std::ranges::distance(std::filesystem::directory_iterator("/proc/self/task")) >=
+             std::stol(now.substr(kWord.size()));
+}
+
 }  // namespace
 
 extern "C" {
@@ -143,6 +155,12 @@ int renameat(int from, const char* name, int to, const char* new_name) noexcept 
 int unlinkat(int directory, const char* name, int flags) noexcept {
   if (const int error = change_error(condition()); error != 0) return refuse(error);
   return next("unlinkat", &::unlinkat)(directory, name, flags);
+}
+
+int pthread_create(pthread_t* thread, const pthread_attr_t* attributes, void* (*run)(void*),
+                   void* argument) noexcept {
+  if (has_all_its_threads()) return EAGAIN;
+  return next("pthread_create", &::pthread_create)(thread, attributes, run, argument);
 }
 
 }  // extern "C"

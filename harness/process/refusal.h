@@ -4,6 +4,7 @@
 // it was through, and what it did found nothing.
 #pragma once
 
+#include <exception>
 #include <string>
 #include <string_view>
 
@@ -30,6 +31,9 @@ struct OutOfPatience : CommandError {};
 [[noreturn]] void refuse(std::string text);
 [[noreturn]] void lose_patience(std::string text);
 [[noreturn]] void misuse(std::string text);
+
+// What a library has thrown, as that one line.
+[[nodiscard]] std::string words_of(const std::exception& error);
 
 // Text from a file or an argument, fit to be a part of that one line: no control characters, at most 100 bytes.
 [[nodiscard]] std::string shown(std::string_view text);

@@ -8,11 +8,13 @@
 #include <chrono>
 #include <ctime>
 #include <filesystem>
+#include <future>
 #include <thread>
 
 #include "harness/disk/forgotten.h"
 #include "harness/disk/provision.h"
 #include "harness/process/random_bits.h"
+#include "harness/real/thrown.h"
 #include "io/wire/codec.h"
 #include "node/peer_lives.h"
 
@@ -24,6 +26,10 @@ node::Stop made_lasting(node::Stop stop, const std::string& directory) {
   if (const auto kept = mark_forgotten(directory, stop.why); !kept)
     stop.why += "; do not start it again before, for nothing will keep it from that: " + kept.error();
   return stop;
+}
+
+std::string with_cause(const std::string& failure, const std::string& hidden_cause) {
+  return hidden_cause.empty() ? failure : failure + " (the last I/O error was: " + hidden_cause + ")";
 }
 
 real::DiskOptions disk_options(const NodeConfig& config) {
@@ -189,7 +195,7 @@ void RealWorld::go_online(const journal::Stamp& stamp) {
 
 std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop& loop,
                                                                       const NodeConfig& config,
-                                                                      Events events) {
+                                                                      Events events) try {
   std::error_code error;
   if (std::filesystem::is_directory(config.dir, error) && std::filesystem::is_empty(config.dir, error)) {
     return std::unexpected("directory " + config.dir +
@@ -225,8 +231,7 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
   auto halted = [&self = *node, directory = config.dir,
                  tell = std::move(events.halted)](const node::Stop& stop) {
     node::Stop lasting = made_lasting(stop, directory);
-    if (const std::string cause = self.world_->hidden_cause(); self.device_failed() && !cause.empty())
-      lasting.why += " (the last I/O error was: " + cause + ")";
+    if (self.device_failed()) lasting.why = with_cause(lasting.why, self.world_->hidden_cause());
     if (tell) tell(lasting);
   };
   node->driver_ = std::make_unique<node::Driver>(options, node->world_->ports(), node->world_->recorder(),
@@ -237,6 +242,8 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
   node->tell_ = std::move(events.disk);
   if (node->tell_) node->watching_ = node->watch_disk().eagerlyEvaluate(nullptr);
   return node;
+} catch (...) {
+  return std::unexpected(what_was_thrown());
 }
 
 kj::Promise<void> RealNode::watch_disk() {
@@ -299,7 +306,7 @@ std::expected<void, std::string> init_here(const std::string& directory,
                            "' did not answer for five minutes: check the device");
   }
   if (auto made = formatter.take(); !made)
-    return std::unexpected("'" + directory + "': " + made.error().text);
+    return std::unexpected("'" + directory + "': " + with_cause(made.error().text, (*disk)->hidden_cause()));
   return {};
 }
 
@@ -309,10 +316,11 @@ std::expected<void, std::string> init_here(const std::string& directory,
 std::expected<void, std::string> init_directory(const std::string& directory,
                                                 const journal::SuperblockContent& who,
                                                 const std::vector<NodeId>& voters, std::uint32_t partitions,
-                                                const journal::Options& options, journal::Past past) {
-  std::expected<void, std::string> made;
-  std::thread([&] { made = init_here(directory, who, voters, partitions, options, past); }).join();
-  return made;
+                                                const journal::Options& options, journal::Past past) try {
+  const auto init = [&] { return init_here(directory, who, voters, partitions, options, past); };
+  return std::async(std::launch::async, init).get();
+} catch (...) {
+  return std::unexpected(what_was_thrown());
 }
 
 }  // namespace reel::harness

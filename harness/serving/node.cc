@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "harness/process/refusal.h"
+#include "harness/real/thrown.h"
 #include "harness/serving/serve_node.h"
 
 namespace reel {
@@ -12,8 +12,8 @@ std::expected<void, std::string> serve_node(const std::string& config_file, node
     harness::NodeConfig config = harness::read_node_config(config_file);
     config.options.group.machine = std::move(machines);
     return harness::serve_node(std::move(config));
-  } catch (const harness::CommandError& refusal) {
-    return std::unexpected(refusal.text);
+  } catch (...) {
+    return std::unexpected(harness::what_was_thrown());
   }
 }
 

@@ -6,10 +6,10 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <future>
 #include <memory>
 #include <optional>
 #include <set>
-#include <thread>
 #include <vector>
 
 #include "harness/disk/journal_files.h"
@@ -17,6 +17,7 @@
 #include "harness/real/cluster_survey.h"
 #include "harness/real/real_client.h"
 #include "harness/real/real_node.h"
+#include "harness/real/thrown.h"
 #include "io/real/clock.h"
 #include "io/real/disk.h"
 
@@ -254,10 +255,10 @@ void finish_readmission(const NodeConfig& config) {
 }
 
 std::expected<Readmission, std::string> readmit(const NodeConfig& config, std::uint32_t partitions,
-                                                std::uint64_t after_life) {
-  std::expected<Readmission, std::string> result;
-  std::thread([&] { result = readmit_here(config, partitions, after_life); }).join();
-  return result;
+                                                std::uint64_t after_life) try {
+  return std::async(std::launch::async, [&] { return readmit_here(config, partitions, after_life); }).get();
+} catch (...) {
+  return std::unexpected(what_was_thrown());
 }
 
 bool may_readmit_itself(real::Loop& loop, const NodeConfig& config, node::StopCode code, const bool& told) {

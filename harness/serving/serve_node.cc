@@ -5,11 +5,9 @@
 
 #include <algorithm>
 #include <ctime>
-#include <system_error>
 #include <utility>
 
 #include "harness/process/background_log.h"
-#include "harness/process/refusal.h"
 #include "harness/real/real_node.h"
 #include "harness/serving/readmission.h"
 #include "io/real/clock.h"
@@ -24,18 +22,6 @@ struct Life {
   bool served = false;
   bool device_failed = false;
 };
-
-// What ended the life before may keep the token file from being read, or a timer from being made.
-std::expected<std::unique_ptr<RealNode>, std::string> try_to_start(real::Loop& loop, const NodeConfig& config,
-                                                                   RealNode::Events events) try {
-  return RealNode::start(loop, config, std::move(events));
-} catch (const CommandError& error) {
-  return std::unexpected(error.text);
-} catch (const kj::Exception& error) {
-  return std::unexpected(error.getDescription().cStr());
-} catch (const std::system_error& error) {
-  return std::unexpected(std::string("the system gives no more threads (") + error.what() + ")");
-}
 
 Life live(real::Loop& loop, const NodeConfig& config, BackgroundLog& log) {
   Life life;
@@ -53,7 +39,7 @@ Life live(real::Loop& loop, const NodeConfig& config, BackgroundLog& log) {
   events.disk = [&](const node::DiskReport& report) {
     log.say(STDERR_FILENO, fmt::format("reel: the disk of node {}: {}", config.node.value, report.text));
   };
-  auto node = try_to_start(loop, config, std::move(events));
+  auto node = RealNode::start(loop, config, std::move(events));
   if (!node) {
     life.why = node.error();
     life.device_failed = true;  // as far as can be told: its directory does not open

@@ -433,6 +433,8 @@ DiskStatus RealDisk::status_of(int error) {
 }
 
 std::string RealDisk::hidden_cause() const {
+  // Nothing here cancels a transfer. Linux does, when it cannot start a worker for it (io_uring/io-wq.c).
+  if (uses_uring_ && last_error_ == ECANCELED) return "the system gives io_uring no thread";
   return last_error_ == 0 || last_error_ == EIO ? "" : reason_of(last_error_);
 }
 

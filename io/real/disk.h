@@ -71,6 +71,7 @@ struct DiskCounters {
 
 class RealDisk final : public io::Disk, private Flusher {
  public:
+  // Throws as Workers does.
   [[nodiscard]] static std::expected<std::unique_ptr<RealDisk>, DiskOpenError> open(
       Loop& loop, const DiskOptions& options);
   // Results that have not come by now never come. Waits up to 5 s for the kernel to let go of the memory of
@@ -86,7 +87,7 @@ class RealDisk final : public io::Disk, private Flusher {
   const std::string& directory() const { return options_.directory; }
   // One line for the log if this is not the fast path; empty otherwise.
   const std::string& notice() const { return notice_; }
-  // The system's words for the last result that was an `io_error`, unless they are just that: it lacked descriptors or memory, say.
+  // The system's words for the last result that was an `io_error`, unless they are just that: it lacked descriptors or threads, say.
   [[nodiscard]] std::string hidden_cause() const;
   bool uses_uring() const { return uses_uring_; }
   const DiskCounters& counters() const { return counters_; }

@@ -373,6 +373,23 @@ TEST(RealDisk, TellsErrorsApart) {
   }
 }
 
+// An operator could be sent to look at a device that is sound.
+TEST(RealDisk, NamesWhatIsNotTheDevicesFault) {
+  RealWorld world(DiskEngineKind::automatic);
+  const std::pair<int, std::string> cases[] = {
+      {EIO, ""},
+      {ENOMEM, "Cannot allocate memory"},
+      {ECANCELED, world.real().uses_uring() ? "the system gives io_uring no thread" : "Operation canceled"}};
+  for (const auto& [error, cause] : cases) {
+    world.tamper(failing(Transfer::Kind::write, error));
+    world.reopen();
+    Script script(world);
+    EXPECT_EQ(script.run(Script::create(io::FileId(1), "a", io::kSectorBytes)).status,
+              io::DiskStatus::io_error);
+    EXPECT_EQ(world.real().hidden_cause(), cause);
+  }
+}
+
 // Space could run out between the allocation and the zeros, and half a file be left.
 TEST(RealDisk, ACreateWhoseZerosFailLeavesNothing) {
   RealWorld world(DiskEngineKind::automatic);

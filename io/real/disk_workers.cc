@@ -21,16 +21,18 @@ struct Workers::Shared {
   bool stopping = false;
 };
 
-Workers::Workers(Loop& loop, std::uint32_t threads)
-    : shared_(std::make_shared<Shared>()), mailbox_(loop.mailbox()) {
+Workers::Workers(Loop& loop) : shared_(std::make_shared<Shared>()), mailbox_(loop.mailbox()) {}
+
+// It delegates, so that the destructor ends the threads that were given when the next one is not.
+Workers::Workers(Loop& loop, std::uint32_t threads) : Workers(loop) {
   REEL_CHECK(threads > 0);
   // Signals belong to the loops: a worker that took one would keep it from them.
   sigset_t all;
   sigset_t before;
   sigfillset(&all);
   REEL_CHECK(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
+  KJ_DEFER(REEL_CHECK(pthread_sigmask(SIG_SETMASK, &before, nullptr) == 0));
   for (std::uint32_t i = 0; i < threads; ++i) std::thread(&Workers::work, shared_).detach();
-  REEL_CHECK(pthread_sigmask(SIG_SETMASK, &before, nullptr) == 0);
 }
 
 Workers::~Workers() {

@@ -13,6 +13,7 @@ namespace reel::real {
 
 class Workers {
  public:
+  // Throws std::system_error when the system gives fewer threads, and keeps none then.
   Workers(Loop& loop, std::uint32_t threads);
   // Settles for 5 s; jobs on a device that hangs longer are left to themselves.
   ~Workers();
@@ -27,6 +28,7 @@ class Workers {
 
  private:
   struct Shared;
+  explicit Workers(Loop& loop);
   static void work(const std::shared_ptr<Shared>& shared);
 
   std::shared_ptr<Shared> shared_;
