@@ -100,6 +100,7 @@ void add_bench_node(CLI::App& bench, Run& run, const std::string& name,
 int run_command_line(CLI::App& app, Run& run, int argc, char** argv) {
   prepare_standard_streams();
   std::signal(SIGCHLD, SIG_DFL);  // where it is inherited as ignored, every child seems to have ended well
+  std::signal(SIGXFSZ, SIG_IGN);  // a write beyond `ulimit -f` fails as one to a full disk does
   check_numbers(app);
   try {
     app.parse(argc, argv);

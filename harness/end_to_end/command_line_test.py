@@ -645,6 +645,12 @@ class Clients(Contract):
         self.assertEqual(late(b"", "feed"), lines)
         self.assertEqual(late(b'{"data": "a"}\n' * 1000, "submit", "-", "--json").count(b'"outcome":"committed"'), 1000)
 
+    def test_a_limit_on_the_size_of_files(self):
+        """A signal ended the command without a word, and half a file was left."""
+        self.refused(FINDING, "File too large", "sim", "--seed", "7", "--trace", self.directory / "seven.trace",
+                     prefix=("prlimit", "--fsize=1000"))
+        self.assertEqual(os.listdir(self.directory), [])
+
     def test_a_token_that_one_node_does_not_know_yet(self):
         """Nodes learn of a token one by one; nobody could start with it before the last has."""
         cluster = self.cluster()
