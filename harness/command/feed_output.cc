@@ -68,10 +68,13 @@ void FeedOutput::add(const log::Transaction& transaction, std::optional<std::uin
 }
 
 bool FeedOutput::write_out() {
-  if (const std::error_code error = broken_ ? std::error_code() : write_all(STDOUT_FILENO, text_)) {
+  if (const std::error_code error = broken_ ? std::error_code() : write_lines(STDOUT_FILENO, text_)) {
     broken_ = true;
-    if (error != std::errc::broken_pipe)
+    if (error == std::errc::interrupted) {
+      error_ = "interrupted while nobody read the output: its last line is whole only if it has an end";
+    } else if (error != std::errc::broken_pipe) {
       error_ = "writing the output failed (" + error.message() + "): make room";
+    }
   }
   text_.clear();
   return !broken_;

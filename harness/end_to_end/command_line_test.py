@@ -645,6 +645,31 @@ class Clients(Contract):
         self.assertEqual(late(b"", "feed"), lines)
         self.assertEqual(late(b'{"data": "a"}\n' * 1000, "submit", "-", "--json").count(b'"outcome":"committed"'), 1000)
 
+    def test_a_feed_that_is_told_to_stop_while_it_waits_for_its_reader(self):
+        """Only SIGKILL ended it. A reader that is slow must still get all that was begun."""
+        connect = self.cluster(nodes=1).connect()
+        lines = b"".join(b"%1000d\n" % number for number in range(300))  # more than a pipe holds, in one answer
+        self.succeeds("append", *connect, input=lines)
+        for flags, reads in ((["--follow"], False), (["--group", "g", "--follow"], False), (["--follow"], True)):
+            with child([REEL, "feed", *connect, *flags], bufsize=0) as feed:
+                try:
+                    said = feed.stdout.read(1)
+                    feed.terminate()
+                    for _ in range(6 if reads else 0):
+                        said += feed.stdout.read(8192)
+                        time.sleep(0.5)
+                    if not reads:
+                        feed.wait(30)
+                    rest, stderr = feed.communicate(timeout=30)
+                finally:
+                    feed.kill()
+            said += rest
+            self.assertTrue(lines.startswith(said) and said.endswith(b"\n"), said[-30:])
+            if reads:
+                self.assertEqual((feed.returncode, stderr), (0, b""))
+            else:
+                self.check_refusal(feed.returncode, stderr, FINDING, "interrupted while nobody read the output", flags)
+
     def test_a_limit_on_the_size_of_files(self):
         """A signal ended the command without a word, and half a file was left."""
         self.refused(FINDING, "File too large", "sim", "--seed", "7", "--trace", self.directory / "seven.trace",
