@@ -15,6 +15,7 @@
 #include <thread>
 
 #include "harness/command/command.h"
+#include "harness/process/background_log.h"
 #include "harness/real/cluster_directory.h"
 #include "harness/real/real_node.h"
 #include "harness/real/thrown.h"
@@ -36,10 +37,11 @@ struct UpFlags {
 // One node on a thread and a loop of its own.
 class NodeThread {
  public:
-  // Both are called on the node's thread.
+  // All are called on the node's thread.
   struct Events {
     std::function<void()> online;
     std::function<void(const std::string&)> ended;  // why, or nothing if it was told to
+    RealWorld::Say log;
   };
   NodeThread(const NodeConfig& config, Events events)
       : thread_([this, config, events = std::move(events)] { run(config, events); }) {}
@@ -58,10 +60,12 @@ class NodeThread {
     std::string why;
     try {
       real::Loop loop;
-      auto node = RealNode::start(loop, config, {events.online, [&](const node::Stop& stop) {
-                                                   why = stop.why;
-                                                   loop.stop();
-                                                 }});
+      const auto halted = [&](const node::Stop& stop) {
+        why = stop.why;
+        loop.stop();
+      };
+      auto node =
+          RealNode::start(loop, config, {.online = events.online, .halted = halted, .log = events.log});
       if (node) {
         {
           std::lock_guard lock(mutex_);
@@ -167,6 +171,7 @@ Exit up(const UpFlags& flags) {
   const std::vector<NodeConfig> configs = configs_of(flags);
   real::Loop::capture_stop_signals();
   real::Loop loop;
+  BackgroundLog log;
   std::string failure;
   std::size_t online = 0;
   std::vector<std::unique_ptr<NodeThread>> threads;
@@ -183,6 +188,7 @@ Exit up(const UpFlags& flags) {
         loop.stop();
       });
     };
+    events.log = [&](const std::string& line) { log.say(STDERR_FILENO, line); };
     threads.push_back(std::make_unique<NodeThread>(config, std::move(events)));
   }
   loop.on_stop_signal([&](int) { loop.stop(); });
