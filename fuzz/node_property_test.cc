@@ -226,10 +226,14 @@ class Lives {
   std::map<GroupId, TxnId> may_go_;  // what lies before
 };
 
+// Of a seed. Under sanitizers all cases in one test would take longer than a test may.
+using NodeProperty = testing::TestWithParam<std::uint64_t>;
+INSTANTIATE_TEST_SUITE_P(Thirds, NodeProperty, testing::Values(1, 2, 3));
+
 // Could crashes alone, on a sound disk, take what was acknowledged, keep the node from starting, or look like damage?
-TEST(NodeProperty, CrashesAloneLoseNothing) {
+TEST_P(NodeProperty, CrashesAloneLoseNothing) {
   Reached reached;
-  fuzz::check_property({.cases = 3000, .size_max = 100}, [&] {
+  fuzz::check_property({.cases = 1000, .size_max = 100, .seed = GetParam()}, [&] {
     NodeOptions options = small();
     options.journal.identity_sectors = *rc::gen::element(3u, 5u, 16u);
     options.journal.files_ahead = *rc::gen::element(0u, 1u);
