@@ -47,7 +47,8 @@ void GroupReader::lapse(const io::Now& now, Calls& out) {
       parked.emplace(group, std::move(share.reader));
   }
   lose_all(out);
-  parked_ = std::move(parked);
+  parked_.merge(parked);
+  REEL_ASSERT(parked.empty());
   if (state_ == State::member) state_ = State::joining;
 }
 
@@ -313,8 +314,15 @@ void GroupReader::lose_all(Calls& out) {
   lapses_ = io::kNever;
 }
 
+// Those whose answer has come stay until their partition does.
 void GroupReader::close_parked(Calls& out) {
-  for (const auto& [group, reader] : std::exchange(parked_, {})) reader->close(out);
+  for (auto& [group, reader] : std::exchange(parked_, {})) {
+    if (reader->has_news() && !shares_.contains(group)) {
+      parked_.emplace(group, std::move(reader));
+    } else {
+      reader->close(out);
+    }
+  }
 }
 
 void GroupReader::on_error(const CallError& error, const io::Now& now, Calls& out) {

@@ -17,10 +17,10 @@
 // - That a share's history is dropped ends the member only if the coordinator says afterwards that the share is still its own, and
 //   no further: a member cannot know that another one has read on while its clock stood still, or that an old report of its own came late.
 // - A feed answer that holds up the link for longer than the patience ends the lease before it has come, each time. So the second
-//   feed in a row that a lapse would cut short is *parked*: it is not given up, nor is anything more asked for. If the next answer
-//   gives the partition back at that position, it is read on from there.
+//   feed in a row that a lapse would cut short is *parked*: it is not given up, nor is anything more asked for. What it brings is kept
+//   until the partition comes back, for its heir may fare no better; if that is at the same position, it is read on from there.
 //
-// Bounds: one report in flight; each share holds at most one feed answer, of its part of bytes_total and an entry.
+// Bounds: one report in flight; of each partition at most one feed answer, of a share's part of bytes_total and an entry.
 // A report gets more time, up to the patience, when answers are late again and again, or only just in time. Shares are kept if answers
 // take less than half of that.
 // Cost: a report each third of the patience, or `report_delay` after progress.
@@ -182,7 +182,7 @@ class GroupReader {
   State state_ = State::joining;
   std::map<GroupId, Share> shares_;
   std::map<GroupId, Epoch> released_;                  // the last of each partition; it outlasts a lapse
-  std::map<GroupId, std::unique_ptr<Reader>> parked_;  // from a lapse to the next answer
+  std::map<GroupId, std::unique_ptr<Reader>> parked_;  // until the next answer, or for longer with their own
   std::set<GroupId> cut_short_;  // their feed was under way at a lapse, and none has been answered since
   std::vector<ShareChange> changes_;
   std::optional<Sent> sent_;

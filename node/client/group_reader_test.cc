@@ -303,10 +303,32 @@ TEST_F(SlowFeed, OutlastsTheSecondLapseAndIsHandedOverOnlyWithTheShare) {
   EXPECT_EQ(feeds.size(), 2u);
 }
 
+// Two members could put each other out by turns, and each throw away what it had waited for.
+TEST_F(SlowFeed, IsKeptWhileThePartitionIsAnothers) {
+  feed(kShare.group, 2);
+  assign({});
+  pass(io::seconds(3));
+  pass(io::seconds(1));
+  EXPECT_TRUE(handed.empty());
+  assign({{kShare.group, Epoch(3), kShare.next, false}});
+  EXPECT_TRUE(reader->has_news(kShare.group));
+  EXPECT_EQ(feeds.size(), 2u);
+}
+
 // It could hand over from where the group stood before.
 TEST_F(SlowFeed, IsGivenUpWhenTheGroupHasGoneOn) {
   assign({{kShare.group, Epoch(3), TxnId(7), false}});
   EXPECT_TRUE(is_cancelled(feeds.at(1)));
+  EXPECT_EQ(std::get<FeedCall>(feeds.back().body).from, TxnId(7));
+}
+
+// Likewise from an answer that it has kept.
+TEST_F(SlowFeed, IsNotReadOnWhenTheGroupHasGoneOnMeanwhile) {
+  feed(kShare.group, 2);
+  assign({});
+  pass(io::seconds(1));
+  assign({{kShare.group, Epoch(3), TxnId(7), false}});
+  EXPECT_FALSE(reader->has_news(kShare.group));
   EXPECT_EQ(std::get<FeedCall>(feeds.back().body).from, TxnId(7));
 }
 
