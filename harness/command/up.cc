@@ -102,7 +102,7 @@ std::optional<std::string> problem_with_port(std::uint32_t port) {
   address.sin_port = htons(static_cast<std::uint16_t>(port));
   const bool free = probe >= 0 && setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse) == 0 &&
                     bind(probe, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0;
-  const std::string why = std::strerror(errno);
+  std::string why = std::strerror(errno);
   if (probe >= 0) close(probe);
   if (free) return std::nullopt;
   return why;
