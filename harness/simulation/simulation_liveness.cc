@@ -11,6 +11,8 @@ namespace {
 // How long the healed core may take to answer everything and to agree, for each unit of `scale`: that multiplies what clients have
 // left to ask, and how long they think.
 constexpr io::Duration kSettleMax = io::seconds(120);
+// Of that, readers of everything may begin again at 0 for so long. As other clients, they give themselves no more work than fits the bound.
+constexpr io::Duration kRereadsFor = io::seconds(10);
 // Where nobody promises that it can: what it does wrong, it does soon.
 constexpr io::Duration kSettleUnbounded = io::seconds(10);
 // What has not settled beside a chronic fault by then is slow, or stands still.
@@ -400,7 +402,12 @@ bool Simulation::needs_the_silent() const {
 
 void Simulation::settle() {
   const bool bounded = options_.mode == Mode::bounded;
-  bool done = settle_within(bounded ? kSettleMax * options_.scale : kSettleUnbounded);
+  const io::Instant end = world().time() + kSettleMax * options_.scale;
+  bool done = settle_within(bounded ? kRereadsFor : kSettleUnbounded);
+  if (!done && !over() && bounded) {
+    for (const auto& reader : reader_memories_) reader->winds_down = true;
+    done = settle_within(end - world().time());
+  }
   if (!done && !over() && bounded && needs_the_silent()) {
     noticed_->marked("harness.a_group_waits_for_the_silent", world().time());
     widen_core();

@@ -212,6 +212,7 @@ void FeedProgram::on_progress() {
     memory_.position = std::max(memory_.position, reader.next());
   }
   if (!std::exchange(has_got_news_, false) || !plan_.rereads || memory_.position < memory_.rereads_at) return;
+  if (memory_.winds_down && !selects()) return;
   memory_.rereads_at = TxnId(2 * memory_.position.value);
   read_from(TxnId());
 }

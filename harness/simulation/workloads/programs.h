@@ -90,8 +90,9 @@ class AppendProgram : public client::Driver {
 struct ReaderMemory {
   GroupId group;
   bool takes_part = true;
-  TxnId position{};      // what was taken
-  TxnId rereads_at{32};  // if it does
+  TxnId position{};         // what was taken
+  TxnId rereads_at{32};     // if it does
+  bool winds_down = false;  // it does no more, unless it selects: that takes far fewer calls
 };
 
 struct FeedPlan {
