@@ -24,7 +24,7 @@ struct BackgroundLog::Shared {
   bool written = false;  // all, after it was closed
 };
 
-BackgroundLog::BackgroundLog() : shared_(std::make_shared<Shared>()), writer_(&write_lines, shared_) {}
+BackgroundLog::BackgroundLog() : shared_(std::make_shared<Shared>()), writer_(&write_until_closed, shared_) {}
 
 BackgroundLog::~BackgroundLog() {
   std::unique_lock lock(shared_->mutex);
@@ -47,7 +47,7 @@ void BackgroundLog::say(int descriptor, std::string line) {
   shared_->changed.notify_all();
 }
 
-void BackgroundLog::write_lines(const std::shared_ptr<Shared>& shared) {
+void BackgroundLog::write_until_closed(const std::shared_ptr<Shared>& shared) {
   std::unique_lock lock(shared->mutex);
   while (true) {
     shared->changed.wait(lock, [&] { return shared->closed || !shared->lines.empty(); });

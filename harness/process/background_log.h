@@ -28,7 +28,7 @@ class BackgroundLog {
 
  private:
   struct Shared;
-  static void write_lines(const std::shared_ptr<Shared>& shared);
+  static void write_until_closed(const std::shared_ptr<Shared>& shared);
 
   std::shared_ptr<Shared> shared_;
   std::thread writer_;
