@@ -148,6 +148,24 @@ class Words(Contract):
             cluster.terminate()
             cluster.communicate(timeout=60)
 
+    def test_a_development_cluster_whose_log_nobody_reads(self):
+        """Its node stood still at the line that a stranger caused."""
+        directory, log = self.directory / "up", self.directory / "unread"
+        os.mkfifo(log)
+        with open(os.open(log, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe, open(log, "wb") as stderr:
+            while pipe.write(b"x"):
+                pass
+            with child([REEL, "up", "--nodes", 1, "--dir", directory], stderr=stderr) as cluster:
+                try:
+                    address = next(line for line in cluster.stdout if b"--connect" in line).split()[-1].decode()
+                    with socket.create_connection(address.rsplit(":", 1)) as stranger:
+                        stranger.sendall(b"GET / HTTP/1.0\r\n\r\n")
+                    self.succeeds("append", "--connect", address, "--token-file", directory / "token", input=b"a\n")
+                    cluster.terminate()
+                    self.assertEqual(cluster.wait(30), 0)
+                finally:
+                    cluster.kill()
+
 
 class Campaigns(Contract):
     def test_no_output_takes_the_place_of_a_campaign(self):
