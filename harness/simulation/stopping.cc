@@ -51,7 +51,6 @@ constexpr Phrase kPhrases[] = {
     {"(refused)", kDenial},
     {": refused)", kDenial},
     {"a sync of the journal failed", kSync},
-    {"raising the incarnation failed", kTables},
     {"no snapshot ", kNoSnapshot},
     {"I/O error", kDevice},
     {"(short)", kDevice},

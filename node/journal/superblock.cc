@@ -63,12 +63,8 @@ bool Superblock::done() const {
 std::expected<SuperblockContent, RecoveryError> Superblock::take() {
   REEL_ASSERT(done());
   if (table_.error()) return std::unexpected(*table_.error());
-  if (table_.failed()) {
-    return std::unexpected(
-        RecoveryError{RecoveryError::Code::io,
-                      "superblock: raising the incarnation failed; check the device, then start "
-                      "the node again"});
-  }
+  if (table_.failed())
+    return std::unexpected(RecoveryError{RecoveryError::Code::io, "superblock: " + table_.failure()});
   return *raised_;
 }
 

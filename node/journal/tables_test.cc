@@ -679,6 +679,17 @@ TEST(Superblock, EveryBootRaisesTheIncarnation) {
   }
 }
 
+// Could an operator be sent to look at a sound device, which is only full?
+TEST(Superblock, ABootThatCannotWriteSaysWhy) {
+  TestDisk disk(formatted(small_options()));
+  disk.fault = [](const io::DiskRequest& request) {
+    return request.verb == io::DiskVerb::write ? io::DiskStatus::no_space : io::DiskStatus::ok;
+  };
+  const auto booted = boot(disk, kTestCluster, kTestNode);
+  ASSERT_FALSE(booted.has_value());
+  EXPECT_NE(booted.error().text.find("(no space)"), std::string::npos) << booted.error().text;
+}
+
 // Could a boot forget where the journal begins, and then look for files that were given back?
 TEST(Superblock, KeepsTheFrontOfTheJournal) {
   const Front front{7, {{1, 2}, Lsn(900), 30}};
