@@ -272,13 +272,19 @@ TEST(Stopping, ExplainsByThisDiskAndThisLife) {
   EXPECT_TRUE(explains(disk, "node.stopped_by.a_gap_in_a_log"));
 }
 
-// A sentence that names both the tables and what the disk answered could get the verdict of either.
-TEST(Stopping, TablesThatFailKeepTheirVerdictWhateverTheDiskAnswered) {
-  for (const std::string answer : {"no space", "read-only", "I/O error", "short"}) {
-    EXPECT_STRNE(verdict_of_stop("writing the journal failed (" + answer + ")"),
-                 "node.stopped_by.failed_tables");
-    EXPECT_STREQ(verdict_of_stop("writing the node's tables failed (" + answer + ")"),
-                 "node.stopped_by.failed_tables");
+// A node could blame the device for a full disk, or the other way round, and be excused because its tables did fail.
+TEST(Stopping, TablesThatFailAreJudgedByWhatTheDiskAnswered) {
+  const std::pair<sim::FaultKind, std::string> causes[] = {{sim::FaultKind::disk_full, "no space"},
+                                                           {sim::FaultKind::disk_read_only, "read-only"},
+                                                           {sim::FaultKind::disk_eio, "I/O error"}};
+  Stopped stopped(4);
+  for (const auto& [fault, its_answer] : causes) {
+    sim::Disk disk = stopped.disk();
+    disk.fired(fault);
+    for (const auto& [other, answer] : causes) {
+      const char* verdict = verdict_of_stop("writing the node's tables failed (" + answer + ")");
+      EXPECT_EQ(explains(disk, verdict), other == fault) << answer << " after " << its_answer;
+    }
   }
 }
 

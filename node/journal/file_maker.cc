@@ -1,6 +1,7 @@
 #include "node/journal/file_maker.h"
 
 #include "io/ports/assert.h"
+#include "node/journal/patience.h"
 
 namespace reel::journal {
 
@@ -56,9 +57,7 @@ bool FileMaker::on_disk(const io::DiskResult& result, node::DiskQueue& out) {
   if (result.status != io::DiskStatus::ok) {
     lacks_space_ = result.status == io::DiskStatus::no_space && result.verb == io::DiskVerb::create;
     failure_ = "making journal file " + file_name(file_.sequence) + " failed (" + io::name_of(result.verb) +
-               ": " + io::name_of(result.status) +
-               (result.status == io::DiskStatus::no_space ? "): free some space, then start the node again"
-                                                          : "): check the device, then start the node again");
+               ": " + io::name_of(result.status) + "): " + advice_after(result.status);
     return true;
   }
   switch (step_) {

@@ -6,6 +6,7 @@
 
 #include "io/ports/assert.h"
 #include "node/journal/file_maker.h"
+#include "node/journal/patience.h"
 #include "node/journal/tables.h"
 
 namespace reel::journal {
@@ -648,7 +649,7 @@ void Journal::Impl::on_disk(const io::DiskResult& result, node::DiskQueue& out) 
 void Journal::Impl::on_write(Flight& flight, const io::DiskResult& result) {
   if (result.status != io::DiskStatus::ok) {
     return fail(std::string("a write to the journal failed (") + io::name_of(result.status) +
-                "): check the device, then start the node again");
+                "): " + advice_after(result.status));
   }
   std::erase(flight.writes, result.op);
   if (flight.writes.empty()) flight.state = Flight::State::written;

@@ -147,7 +147,7 @@ void PageTable::fail_recovery(Code code, const std::string& what) {
   const char* advice = kMakeAnew;
   if (code == Code::foreign) advice = "give this node its own data directory back";
   if (code == Code::unsupported) advice = "start the version of Reel that wrote it, or a newer one";
-  if (code == Code::io) advice = kCheckTheDevice;
+  if (code == Code::io) advice = failed() ? advice_after(failure_) : kCheckTheDevice;
   if (code == Code::empty_directory) advice = "make a data directory with `reel node init`";
   refuse({code, name_ + ": " + what + "; " + advice});
 }
@@ -316,7 +316,7 @@ void PageTable::put(std::size_t page, std::vector<std::byte> content) {
 std::string PageTable::failure() const {
   REEL_ASSERT(failed());
   return std::string("writing the node's tables failed (") + io::name_of(failure_) +
-         "): check the device, then start the node again";
+         "): " + advice_after(failure_);
 }
 
 bool PageTable::pump(node::DiskQueue& out) {

@@ -1,7 +1,9 @@
-// How whoever reads a disk at boot, or much later, deals with it.
+// How whoever uses a disk at boot, or much later, deals with its errors.
 #pragma once
 
 #include <cstdint>
+
+#include "io/ports/disk.h"
 
 namespace reel::journal {
 
@@ -12,5 +14,11 @@ inline constexpr std::uint64_t kChunkBytes = 1u << 20;
 // What to do when the device refuses a boot.
 inline constexpr const char* kCheckTheDevice =
     "check the device and its permissions, then start the node again";
+
+// What to do when the disk has answered a write so.
+[[nodiscard]] constexpr const char* advice_after(io::DiskStatus status) {
+  return status == io::DiskStatus::no_space ? "free some space, then start the node again"
+                                            : "check the device, then start the node again";
+}
 
 }  // namespace reel::journal

@@ -687,7 +687,7 @@ TEST(Superblock, ABootThatCannotWriteSaysWhy) {
   };
   const auto booted = boot(disk, kTestCluster, kTestNode);
   ASSERT_FALSE(booted.has_value());
-  EXPECT_NE(booted.error().text.find("(no space)"), std::string::npos) << booted.error().text;
+  EXPECT_NE(booted.error().text.find("(no space): free some"), std::string::npos) << booted.error().text;
 }
 
 // Could a boot forget where the journal begins, and then look for files that were given back?
