@@ -272,6 +272,18 @@ TEST(Stopping, ExplainsByThisDiskAndThisLife) {
   EXPECT_TRUE(explains(disk, "node.stopped_by.a_gap_in_a_log"));
 }
 
+// A sentence that names both the tables and an error of the device could get the verdict of either.
+TEST(Stopping, OnlyTablesHaveTheirVerdict) {
+  for (const std::string answer : {"no space", "read-only", "I/O error", "short"}) {
+    EXPECT_STRNE(verdict_of_stop("writing the journal failed (" + answer + ")"),
+                 "node.stopped_by.failed_tables");
+  }
+  for (const std::string answer : {"I/O error", "short"}) {
+    EXPECT_STREQ(verdict_of_stop("writing the node's tables failed (" + answer + ")"),
+                 "node.stopped_by.failed_tables");
+  }
+}
+
 // A node could blame the device for a full disk, or the other way round, and be excused because its tables did fail.
 TEST(Stopping, TablesThatFailAreJudgedByWhatTheDiskAnswered) {
   const std::pair<sim::FaultKind, std::string> causes[] = {{sim::FaultKind::disk_full, "no space"},
