@@ -80,7 +80,7 @@ TEST(Scenarios, ADiskThatIsFullAtTheSyncHoldsNothing) {
         {.begins = [refuses](Cluster& cluster,
                              std::uint32_t node) { cluster.fill_disk(node, true, refuses); },
          .ends = [](Cluster& cluster, std::uint32_t node) { cluster.fill_disk(node, false); },
-         .says = "no space"});
+         .says = "no space): free some space"});
   }
 }
 

@@ -683,7 +683,7 @@ void Journal::Impl::start_syncs(node::DiskQueue& out) {
 void Journal::Impl::on_sync(Sync& sync, const io::DiskResult& result) {
   if (result.status != io::DiskStatus::ok) {
     return fail(std::string("a sync of the journal failed (") + io::name_of(result.status) +
-                "): nothing in flight may be trusted, so check the device and start the node again");
+                "): " + advice_after(result.status));
   }
   sync.done = true;
   if (failure_) return;

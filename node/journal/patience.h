@@ -15,7 +15,7 @@ inline constexpr std::uint64_t kChunkBytes = 1u << 20;
 inline constexpr const char* kCheckTheDevice =
     "check the device and its permissions, then start the node again";
 
-// What to do when the disk has answered a write so.
+// What to do when the disk has answered a write or a sync so.
 [[nodiscard]] constexpr const char* advice_after(io::DiskStatus status) {
   return status == io::DiskStatus::no_space ? "free some space, then start the node again"
                                             : "check the device, then start the node again";
