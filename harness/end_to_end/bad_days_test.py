@@ -14,7 +14,6 @@ import errno
 import os
 import re
 import resource
-import socket
 import subprocess
 import sys
 import threading
@@ -22,7 +21,7 @@ import time
 import unittest
 from pathlib import Path
 
-from real_cluster import POLL_S, Cluster, Failure, Workspace, leader_of
+from real_cluster import POLL_S, Cluster, Failure, Workspace, call_as_a_stranger, full_pipe, leader_of
 
 REEL = None
 BAD_DISK = None
@@ -278,14 +277,9 @@ class FailingDisks(Days):
 
     def test_a_log_that_nobody_reads(self):
         """The node stood still at its next line, which any stranger could cause, and was deaf to SIGTERM."""
-        log = self.directory / "unread"
-        os.mkfifo(log)
-        with open(os.open(log, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe:
+        with full_pipe(self.directory / "unread") as log:
             self.start_with_log(log)
-            while pipe.write(b"x"):
-                pass
-            with socket.create_connection((self.cluster.host, int(self.cluster.addresses[self.follower].split(":")[1]))) as stranger:
-                stranger.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            call_as_a_stranger(self.cluster.addresses[self.follower])
             self.cluster.read(self.follower)
             self.stop_and_come_back()
 

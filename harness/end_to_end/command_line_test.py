@@ -22,7 +22,8 @@ import time
 import unittest
 from pathlib import Path
 
-from real_cluster import Cluster, Workspace, child, data_of, free_ports, leader_of, make_token_file, run_reel, run_tests
+from real_cluster import (Cluster, Workspace, call_as_a_stranger, child, data_of, free_ports, full_pipe, leader_of,
+                          make_token_file, run_reel, run_tests)
 
 REEL = None
 SECRET = "0123456789abcdef" * 4
@@ -150,16 +151,12 @@ class Words(Contract):
 
     def test_a_development_cluster_whose_log_nobody_reads(self):
         """Its node stood still at the line that a stranger caused."""
-        directory, log = self.directory / "up", self.directory / "unread"
-        os.mkfifo(log)
-        with open(os.open(log, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe, open(log, "wb") as stderr:
-            while pipe.write(b"x"):
-                pass
+        directory = self.directory / "up"
+        with full_pipe(self.directory / "unread") as log, open(log, "wb") as stderr:
             with child([REEL, "up", "--nodes", 1, "--dir", directory], stderr=stderr) as cluster:
                 try:
                     address = next(line for line in cluster.stdout if b"--connect" in line).split()[-1].decode()
-                    with socket.create_connection(address.rsplit(":", 1)) as stranger:
-                        stranger.sendall(b"GET / HTTP/1.0\r\n\r\n")
+                    call_as_a_stranger(address)
                     self.succeeds("append", "--connect", address, "--token-file", directory / "token", input=b"a\n")
                     cluster.terminate()
                     self.assertEqual(cluster.wait(30), 0)

@@ -81,6 +81,22 @@ def child(command, **settings):
     return subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, command)], **settings)
 
 
+@contextlib.contextmanager
+def full_pipe(path):
+    """A named pipe that is open, and takes nothing more."""
+    os.mkfifo(path)
+    with open(os.open(path, os.O_RDWR | os.O_NONBLOCK), "wb", buffering=0) as pipe:
+        while pipe.write(b"x"):
+            pass
+        yield path
+
+
+def call_as_a_stranger(address):
+    """The node there has a line to say of it."""
+    with socket.create_connection(address.rsplit(":", 1)) as stranger:
+        stranger.sendall(b"GET / HTTP/1.0\r\n\r\n")
+
+
 def make_token_file(path):
     with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
         file.write(secrets.token_hex(32) + "\n")
