@@ -302,6 +302,17 @@ class FailingDisks(Days):
         self.wait_until_well()
         self.check_next_life(self.follower, "Too many open files")
 
+    def test_files_that_may_not_grow(self):
+        """The node sent its operator to free space on a disk that has plenty."""
+        process = self.cluster.processes[self.follower].pid
+        limits = resource.prlimit(process, resource.RLIMIT_FSIZE)
+        resource.prlimit(process, resource.RLIMIT_FSIZE, (1 << 20, limits[1]))
+        self.appender.size = 40_000
+        self.wait_for_words(self.follower, "stopped: .*no space.*ulimit -f.*; it starts again in 1 s\n")
+        resource.prlimit(process, resource.RLIMIT_FSIZE, limits)
+        self.wait_until_well()
+        self.check_next_life(self.follower, "ulimit -f")
+
     def start_again_with(self, trouble, words, reasons, check=lambda: None):
         """A follower meets this trouble while it starts, says these words, and keeps its directory. `check`: when it is well."""
         self.cluster.be(self.follower, "sync-error")

@@ -249,7 +249,9 @@ std::expected<std::unique_ptr<RealNode>, std::string> RealNode::start(real::Loop
 kj::Promise<void> RealNode::watch_disk() {
   return loop_->io().provider->getTimer().afterDelay(kj::SECONDS).then([this] {
     const node::Node& node = driver_->node();
-    const node::DiskReport report = node.disk_report();
+    node::DiskReport report = node.disk_report();
+    if (report.condition == DiskCondition::full)
+      report.text = with_cause(report.text, world_->hidden_cause());
     if (node.ready() && std::exchange(told_, report.condition) != report.condition) tell_(report);
     return watch_disk();
   });

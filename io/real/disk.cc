@@ -428,14 +428,15 @@ void RealDisk::begin_sync_directory(Operation& operation) {
 
 DiskStatus RealDisk::status_of(int error) {
   const DiskStatus status = disk_status_of(error);
-  if (status == DiskStatus::io_error) last_error_ = error;
+  if (status == DiskStatus::io_error || status == DiskStatus::no_space) last_error_ = error;
   return status;
 }
 
 std::string RealDisk::hidden_cause() const {
   // Nothing here cancels a transfer. Linux does, when it cannot start a worker for it (io_uring/io-wq.c).
   if (uses_uring_ && last_error_ == ECANCELED) return "the system gives io_uring no thread";
-  return last_error_ == 0 || last_error_ == EIO ? "" : reason_of(last_error_);
+  if (last_error_ == EFBIG) return reason_of(EFBIG) + "; see `ulimit -f`, or LimitFSIZE of the service";
+  return last_error_ == 0 || last_error_ == EIO || last_error_ == ENOSPC ? "" : reason_of(last_error_);
 }
 
 int RealDisk::open_flags() const { return O_RDWR | O_CLOEXEC | O_NOFOLLOW | (direct_ ? O_DIRECT : 0); }
@@ -540,7 +541,7 @@ void RealDisk::on_transfer(Transfer& transfer) {
   };
   const auto again = [&] {
     ++counters_.continued;
-    if (++operation.retries > kRetriesMax) return fail(DiskStatus::io_error);
+    if (++operation.retries > kRetriesMax) return fail(status_of(EIO));
     start_transfer(operation);
   };
   if (transfer.result == -EINTR || transfer.result == -EAGAIN) return again();
@@ -552,7 +553,7 @@ void RealDisk::on_transfer(Transfer& transfer) {
   const auto moved = static_cast<std::uint64_t>(transfer.result);
   REEL_CHECK(moved <= wanted);
   // A read that ends before the file's known size met a file cut short behind our back.
-  if (moved == 0) return fail(DiskStatus::io_error);
+  if (moved == 0) return fail(status_of(EIO));
   operation.done_bytes += whole_sectors(moved);
   if (whole_sectors(moved) > 0) operation.retries = 0;
   if (moved < wanted) return again();

@@ -87,7 +87,8 @@ class RealDisk final : public io::Disk, private Flusher {
   const std::string& directory() const { return options_.directory; }
   // One line for the log if this is not the fast path; empty otherwise.
   const std::string& notice() const { return notice_; }
-  // The system's words for the last result that was an `io_error`, unless they are just that: it lacked descriptors or threads, say.
+  // The system's words for the last result that was `io_error` or `no_space`, unless they are just that: it lacked descriptors or
+  // threads, say, or a quota is used up.
   [[nodiscard]] std::string hidden_cause() const;
   bool uses_uring() const { return uses_uring_; }
   const DiskCounters& counters() const { return counters_; }
@@ -144,7 +145,7 @@ class RealDisk final : public io::Disk, private Flusher {
   bool direct_ = true;
   bool uses_uring_ = false;
   std::string notice_;
-  int last_error_ = 0;  // the errno behind the last io_error
+  int last_error_ = 0;  // the errno behind the last io_error or no_space
   io::Bytes zeros_;
   DiskCounters counters_;
   std::unordered_map<io::FileId, OpenFile> files_;
