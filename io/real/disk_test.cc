@@ -18,6 +18,7 @@
 #include <fstream>
 #include <optional>
 #include <thread>
+#include <tuple>
 
 #include "io/real/disk_contract.h"
 #include "io/real/disk_floor.h"
@@ -376,18 +377,20 @@ TEST(RealDisk, TellsErrorsApart) {
 // An operator could be sent to look at a device that is sound, or to free space on one that is empty.
 TEST(RealDisk, NamesWhatIsNotTheDevicesFault) {
   RealWorld world(DiskEngineKind::automatic);
-  const std::pair<int, std::string> cases[] = {
-      {EIO, ""},
-      {ENOSPC, ""},
-      {ENOMEM, "Cannot allocate memory"},
-      {EDQUOT, "Disk quota exceeded"},
-      {EFBIG, "File too large; see `ulimit -f`, or LimitFSIZE of the service"},
-      {ECANCELED, world.real().uses_uring() ? "the system gives io_uring no thread" : "Operation canceled"}};
-  for (const auto& [error, cause] : cases) {
+  using enum io::DiskStatus;
+  const std::tuple<int, io::DiskStatus, std::string> cases[] = {
+      {EIO, io_error, ""},
+      {ENOSPC, no_space, ""},
+      {ENOMEM, io_error, "Cannot allocate memory"},
+      {EDQUOT, no_space, "Disk quota exceeded"},
+      {EFBIG, no_space, "File too large; see `ulimit -f`, or LimitFSIZE of the service"},
+      {ECANCELED, io_error,
+       world.real().uses_uring() ? "the system gives io_uring no thread" : "Operation canceled"}};
+  for (const auto& [error, status, cause] : cases) {
     world.tamper(failing(Transfer::Kind::write, error));
     world.reopen();
     Script script(world);
-    EXPECT_EQ(script.run(Script::create(io::FileId(1), "a", io::kSectorBytes)).status, disk_status_of(error));
+    EXPECT_EQ(script.run(Script::create(io::FileId(1), "a", io::kSectorBytes)).status, status);
     EXPECT_EQ(world.real().hidden_cause(), cause);
   }
 }
